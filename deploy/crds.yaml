@@ -136,8 +136,8 @@ spec:
               disconnectedNodes:
                 type: array
                 items:
-                  description: A node that the object needs, and whose local controller
-                    is not connected to the manager.
+                  description: A node that a job or Dataset needs, but whose local
+                    controller is not connected to the manager.
                   type: object
                   properties:
                     name:
@@ -884,8 +884,8 @@ spec:
               disconnectedNodes:
                 type: array
                 items:
-                  description: A node that the object needs, and whose local controller
-                    is not connected to the manager.
+                  description: A node that a job or Dataset needs, but whose local
+                    controller is not connected to the manager.
                   type: object
                   properties:
                     name:
@@ -1509,8 +1509,8 @@ spec:
               disconnectedNodes:
                 type: array
                 items:
-                  description: A node that the object needs, and whose local controller
-                    is not connected to the manager.
+                  description: A node that a job or Dataset needs, but whose local
+                    controller is not connected to the manager.
                   type: object
                   properties:
                     name:
@@ -2376,8 +2376,8 @@ spec:
               disconnectedNodes:
                 type: array
                 items:
-                  description: A node that the object needs, and whose local controller
-                    is not connected to the manager.
+                  description: A node that a job or Dataset needs, but whose local
+                    controller is not connected to the manager.
                   type: object
                   properties:
                     name:
@@ -3109,8 +3109,8 @@ spec:
               disconnectedNodes:
                 type: array
                 items:
-                  description: A node that the object needs, and whose local controller
-                    is not connected to the manager.
+                  description: A node that a job or Dataset needs, but whose local
+                    controller is not connected to the manager.
                   type: object
                   properties:
                     name:

@@ -183,7 +183,7 @@ class ApiError(RequestError):
 
     @property
     def retriable(self) -> bool:
-        # etcd rejects an oversized object with one of these messages and code 500. A retry would fail again.
+        # If an object is too large for etcd, the error has code 500 and one of these messages. A retry would fail too.
         too_large = "request is too large" in self.message or "larger than max" in self.message
         return self.status == 429 or (self.status >= 500 and not too_large)
 

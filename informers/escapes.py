@@ -61,8 +61,8 @@ def find_escaped(text: str, values: Collection[str]) -> list[tuple[int, int]]:
 def _find(text: str, values: set[str], layers: int, searched: dict[str, int]) -> Iterator[tuple[int, int]]:
     """Yield the matches in `text`, and in the texts that result from decoding up to `layers` layers of escapes.
 
-    `searched` prevents repeated work. It maps each text that was already searched to the number of layers that were
-    left to decode in that search.
+    `searched` prevents repeated work. Its keys are the texts that were already searched, and each value is the `layers`
+    argument of that search.
     """
     if searched.get(text, -1) >= layers:
         return
@@ -85,7 +85,7 @@ def _decode(text: str, pattern: re.Pattern[str], decode: Callable[[str], str]) -
     Return the decoded text, and a function that converts a position in the decoded text to the position in `text`.
     """
     positions: list[int] = []  # the position of each decoded escape in the result
-    removed = [0]  # removed[n] is the number of characters by which the first n escapes have shortened the text
+    removed = [0]  # decoding the first n escapes has shortened the text by removed[n] characters
 
     def replace(match: re.Match[str]) -> str:
         character = decode(match[0])

@@ -98,7 +98,7 @@ class WatchListSupport:
 
     def __init__(self) -> None:
         self.work = True
-        """Whether streaming works. A reflector sets this to False if its streamed list is rejected or does not end."""
+        """Whether streaming works. A reflector sets this to False if a streamed list is rejected or never completes."""
 
 
 class Outage:
@@ -148,8 +148,10 @@ class ListWatch(Protocol):
     """The name of the source in log and error messages."""
     watch_list_support: WatchListSupport | None = None
     outage: Outage | None = None
-    """Sources that share their `outage` and `watch_list_support` objects let their reflectors share what they learn:
-    whether the server refuses connections, and whether it can stream lists.
+    """Tracks whether the server refuses connections.
+
+    If several sources share the same `outage` and `watch_list_support` objects, each of their reflectors benefits from
+    what the others have learned about the server.
     """
     compress: Compress | None = None
     """The function that informers call to compress the objects they receive. If None, the cache is not compressed."""
@@ -227,13 +229,13 @@ class ListWatch(Protocol):
     def is_namespaced(self) -> bool | None:
         """Return whether the objects have a namespace, or None (the default) if that is not known. Does not block.
 
-        When a key is not in the cache, a lister calls this method to detect a mistake in the key: a namespace for a
-        cluster-scoped kind, or no namespace for a namespaced kind.
+        When a key is not in the cache, a lister calls this method to check whether the key is malformed. A key must
+        have a namespace if the kind is namespaced, and must not have one if the kind is cluster-scoped.
         """
         return None
 
     def for_one_reader(self) -> ListWatch:
-        """Return a source for the same objects, whose `interrupt` does not affect the other users of this source."""
+        """Return a source for the same objects that can be interrupted without affecting other users of this source."""
         return self
 
     def interrupt(self) -> None:

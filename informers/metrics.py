@@ -218,7 +218,7 @@ class _Table:
         self._values: dict[tuple[str, str, str, str], dict[_Labels, float]] = {}
 
     def gauge(self, name: str, text: str, labels: _Labels, value: float, label: str = "") -> None:
-        """Add `value` to a gauge. `label` is the name of the metric's second label, if it has one besides "name"."""
+        """Add `value` to a gauge. If the metric has a second label besides "name", `label` is that label's name."""
         self._add(("gauge", name, text, label), labels, value)
 
     def count(self, name: str, text: str, labels: _Labels, value: float, label: str = "") -> None:

@@ -86,8 +86,8 @@ _HARMLESS_PHRASES = (
 )
 _HARMLESS = re.compile(f"({'|'.join(_HARMLESS_PHRASES)})")
 # This pattern matches a 403 message from an authorizer or a built-in admission plugin. Both messages are safe to show:
-# an authorizer never sees the object, and the built-in plugins never quote its data. The pattern does not match the
-# message of a webhook, which begins differently, or of an admission policy, which contains "denied request".
+# an authorizer never sees the object, and the built-in plugins never quote its data. The pattern excludes messages from
+# webhooks, which begin differently. It also excludes messages from admission policies, which contain "denied request".
 _FORBIDDEN_BY_SERVER = re.compile(rf'[a-z0-9.]{{1,253}}(?: "{_NAME}")? is forbidden: (?!.*denied request)', re.DOTALL)
 _SEPARATORS = re.compile(r"[\s:,.\[\]-]{0,4}")
 
@@ -101,7 +101,7 @@ def redact_url(url: str) -> str:
     scheme = match[0] if (match := _SCHEME.match(url)) else ""
     rest = url.removeprefix(scheme)
     userinfo = match[0] if (match := _END_OF_USERINFO.match(rest)) else ""
-    if userinfo and (":" in userinfo or "/" not in userinfo):  # otherwise the @ is in the path, and ends no password
+    if userinfo and (":" in userinfo or "/" not in userinfo):  # otherwise the "@" is part of the URL's path
         # A "?" before the "@" is ambiguous: either the password contains the "?", or the query contains the "@".
         # Since either part could be secret, redact everything after the scheme.
         if _QUERY.search(userinfo):
@@ -111,7 +111,7 @@ def redact_url(url: str) -> str:
 
 
 def redact(text: str, secrets: Iterable[str] = ()) -> str:
-    """Return `text` with credentials in URLs, bearer tokens, private keys and the data of printed Secrets removed.
+    """Remove secrets from `text`: credentials in URLs, bearer tokens, private keys and the data of printed Secrets.
 
     :param text: the whole text. Truncate it only after redacting, because a URL that is cut off in the middle of its
         password cannot be recognized.
@@ -168,7 +168,7 @@ def redact_secret_message(message: str) -> str:
 
 
 def redact_status(status: Mapping[str, Any], redact_message: Callable[[str], str]) -> dict[str, Any]:
-    """Return a copy of a `Status` with `redact_message` applied to the free text of the `Status` and of its causes.
+    """Return a copy of a `Status` in which `redact_message` has redacted all free text, including that of the causes.
 
     :param status: the decoded body of an error response
     :param redact_message: such as `redact` or `redact_secret_message`
@@ -201,7 +201,7 @@ def redact_record(record: logging.LogRecord) -> bool:
     """
     try:
         message = record.getMessage()
-    except Exception:  # noqa: BLE001 - raising would fail the logging call; the log handler reports bad format strings
+    except Exception:  # noqa: BLE001 - a filter must not raise; the log handler will report the bad format string
         return True
     if (safe := redact(message)) != message:
         record.msg, record.args = safe, ()

@@ -49,7 +49,7 @@ _INTEGER = re.compile(r"[-+]?(0[xX][0-9a-fA-F]+|0[oO][0-7]+|0[bB][01]+|(?P<octal
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
 _MAX_DEPTH = 250
 _MAX_ALIASED = 1 << 20
-"""The limit on the total number of values and characters that the aliases of one input may expand to.
+"""The maximum size to which the YAML aliases of one input may expand, counted in values and characters.
 
 Without a limit, a few nested aliases could exhaust the memory.
 """
@@ -95,7 +95,7 @@ def load_all(text: str | bytes) -> list[Any]:
 
 
 def load_documents(text: str | bytes, *, strict: bool = False) -> Iterator[Document]:
-    """Like `load_all`, but yield the documents of `text` one by one, with the lines of their fields.
+    """Like `load_all`, but yield the documents of `text` one by one, with the line numbers of their fields.
 
     :param text: YAML or JSON
     :param strict: reject a key that occurs twice in a mapping. Otherwise the last value wins, as in kubectl.
@@ -189,8 +189,8 @@ class _Reader:
             self._lines[*path, key] = _line(event)
             value = self._read(next(self._events), (*path, key), depth)
             if key == "<<" and isinstance(event, yaml.ScalarEvent) and not event.style:
-                # As in kubectl, and unlike in the YAML specification, the fields that the merge key "<<" brings in
-                # override the fields that precede the merge key.
+                # The merge key "<<" copies fields from another mapping. As in kubectl, the copied fields override the
+                # fields that precede the merge key. This differs from the YAML specification.
                 for merged in reversed(value) if isinstance(value, list) else [value]:
                     if not isinstance(merged, dict):
                         raise YAMLError("expected a mapping or a list of mappings after <<", _line(event))
@@ -261,7 +261,8 @@ def _resolve(text: str) -> str | float | None:
 class _Dumper(yaml.SafeDumper):
     """A dumper that writes YAML for kubectl, without aliases.
 
-    PyYAML leaves some strings unquoted that kubectl would read as booleans or numbers. This dumper quotes them.
+    By default, PyYAML does not quote some strings that kubectl would read as booleans or numbers. This dumper quotes
+    those strings.
     """
 
     def represent_data(self, data: Any) -> yaml.Node:

@@ -9,9 +9,9 @@ change of the Lease. So the terms of two leaders (the periods in which they lead
 
 If the margin is negative, two terms overlap by at most -margin seconds. `stall` is the longest pause of the process
 around its deadline, caused for example by garbage collection, a paused VM or CPU starvation. `exit_time` is how long
-the worker's effects continue after the worker was asked to stop. In general, `stall` has no upper bound, so no margin
-can guarantee that a former leader does not act after a pause. That guarantee requires fencing, which means that the
-resource rejects the writes of former leaders.
+the worker (the function that runs while the process leads) can still have effects after it was asked to stop. In
+general, `stall` has no upper bound. So a former leader might act after a pause, however large the margin is. Only
+fencing prevents that: the resource that the leaders write to must reject the writes of former leaders.
 """
 
 from __future__ import annotations
@@ -34,7 +34,10 @@ class Config:
     """
 
     lease_duration: float = 15.0
-    """How long other candidates wait to take over after they last saw the Lease change. Must be whole seconds."""
+    """How long other candidates wait after the last observed change of the Lease before they take over.
+
+    The value must be a whole number of seconds.
+    """
     renew_deadline: float = 10.0
     """How long a leader continues to lead after it sent its last acknowledged renewal."""
     retry_period: float = 2.0
@@ -101,7 +104,7 @@ class Config:
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
         :param stall: the longest pause of the process around its deadline, in seconds
-        :param exit_time: for how many seconds the worker's effects continue after it was asked to stop
+        :param exit_time: the number of seconds for which the worker can still have effects after it was asked to stop
         """
         ordered = self.retry_period < self.renew_deadline < self.lease_duration
         return ordered and self.margin(drift=drift, stall=stall, exit_time=exit_time) >= 0
@@ -113,7 +116,7 @@ class Config:
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
         :param stall: the longest pause of the process around its deadline, in seconds
-        :param exit_time: for how many seconds the worker's effects continue after it was asked to stop
+        :param exit_time: the number of seconds for which the worker can still have effects after it was asked to stop
         """
         _check_share("drift", drift)
         _check_time("stall", stall)
@@ -125,7 +128,7 @@ class Config:
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
         :param stall: the longest pause of the process around its deadline, in seconds
-        :param exit_time: for how many seconds the worker's effects continue after it was asked to stop
+        :param exit_time: the number of seconds for which the worker can still have effects after it was asked to stop
         """
         return max(0.0, -self.margin(drift=drift, stall=stall, exit_time=exit_time))
 
@@ -138,7 +141,7 @@ class Config:
         interval before that wait and one after it. The third part covers three requests.
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
-        :param latency: seconds that a request takes at most
+        :param latency: the maximum duration of a request, in seconds
         """
         _check_share("drift", drift)
         _check_time("latency", latency)

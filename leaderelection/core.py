@@ -12,9 +12,10 @@ requests. The caller sends the requests, and reports the results to the state ma
 These rules make the election safe:
 
 - A leader's deadline counts from when its last acknowledged write was *sent*. The term ends at the deadline.
-- A candidate takes over only after it has seen the record unchanged for the lease duration that the *holder* wrote. The
-  candidate measures that time on its own clock. A change of the uid, the resourceVersion or any other field restarts
-  the wait. The timestamps in the record are informational, and are never compared with a clock.
+- A candidate takes over only after it has seen the record unchanged for one lease duration. The candidate uses the
+  duration that the *holder* wrote to the record, and measures it on its own clock. A change of the uid, the
+  resourceVersion or any other field restarts the wait. The timestamps in the record are informational, and are never
+  compared with a clock.
 - Each write specifies the version that it replaces, so only one of several competing candidates can win.
 - The core remembers the renew time of each of its recent writes, and treats a record as its own only if the record has
   one of those renew times. So the core can tell itself apart from another process with the same identity, and it
@@ -61,7 +62,10 @@ class Record:
     holder: str = ""
     """The identity of the leader; empty if the lock was released."""
     lease_duration: int | None = None
-    """How many whole seconds (at least 1) other candidates wait after a change, or None if the field is not set."""
+    """The lease duration in whole seconds (at least 1), or None if the field is not set.
+
+    Other candidates take over only after the record has been unchanged for this long.
+    """
     acquire_time: int | None = None
     renew_time: int | None = None
     transitions: int = 0
@@ -74,7 +78,7 @@ class Record:
     The elector copies the data to the record that replaces this one, so the lock gets the data back in `update`.
     """
     table: Mapping[str, str] = field(default_factory=dict, hash=False)
-    """The entries in which sharded replicas record their shares, keyed by name. Empty if sharding is not used."""
+    """The named entries in which sharded replicas record which buckets of keys they hold. Empty without sharding."""
 
     def __post_init__(self) -> None:
         if not isinstance(self.holder, str):
@@ -147,7 +151,7 @@ class FencingToken(NamedTuple):
     resource_version: int
     """The Lease's resourceVersion after the leader acquired the Lease, or after it re-created a deleted Lease."""
     term: int
-    """The number of the term. Numbering restarts at 1 if the Lease was deleted and no candidate knows the last term."""
+    """The number of the term. It restarts at 1 if the Lease was deleted and no candidate knows the previous number."""
     lease_uid: str
 
 
@@ -159,7 +163,7 @@ class Term:
     deadline: float
     token: FencingToken
     record: Record
-    """The latest record that this process wrote and knows to be stored."""
+    """The latest record that this process has written and that the lock is known to have stored."""
 
 
 class ElectorCore:
@@ -184,8 +188,8 @@ class ElectorCore:
         self._highest_term = 0
         self._last_term_led = -1
         self._last_wall = 0
-        self._last_confirmed = -1  # the renew time of the last record known to be stored while this process led
-        # The recent writes of this core and the times at which they were sent, keyed by the renew time in the record.
+        self._last_confirmed = -1  # the renew time in this process's last confirmed write as the leader
+        # Maps the renew time of each recent write to the write itself and the time at which this process sent it.
         self._writes: OrderedDict[int, tuple[Write, float]] = OrderedDict()
 
     # -- leadership --------------------------------------------------------------------------------------------------
@@ -217,7 +221,7 @@ class ElectorCore:
         return seen.holder
 
     def campaign(self) -> None:
-        """Become a candidate. When a term ends, the process stops being a candidate, so call this method again then."""
+        """Become a candidate. Call this method again after each term, because the candidacy ends with the term."""
         self._candidate = True
 
     # -- attempts ----------------------------------------------------------------------------------------------------
@@ -248,7 +252,7 @@ class ElectorCore:
             return self._creation(wall)
         if self._confirm(record, now):
             return None
-        # If the stored record is one that this process wrote as the holder, no other process has led since that write.
+        # If this process wrote the stored record as the lock's holder, no other process has led since that write.
         # In that case, this process can acquire the lock without waiting for the lease to expire.
         return self._acquisition(record, wall) if self._written_as_holder(record) or self._free(record, now) else None
 
@@ -267,11 +271,14 @@ class ElectorCore:
             self._confirm(record, now)
 
     def release(self, record: Record | None, wall: int) -> Write | None:
-        """Return the write that releases the lock, or None if the freshly read `record` is not held by this process."""
+        """Return the write that releases the lock, or None if `record` shows that this process does not hold the lock.
+
+        `record` must have been read just before the call.
+        """
         if record is None or not self._written_as_holder(record):
             return None
-        # The API server rejects a lease duration of 0. With a duration of 1, a client that does not treat an empty
-        # holder as released waits for only one second.
+        # The API server rejects a lease duration of 0, so write 1. Some clients might not treat an empty holder as a
+        # release. Such a client then waits only one second before it takes over.
         empty = replace(record, holder="", lease_duration=1, renew_time=self._stamp(wall), version=_NO_VERSION)
         return Write(empty, record.version, acquires=False)
 
@@ -381,8 +388,9 @@ class ElectorCore:
     def _creation(self, wall: int) -> Write:
         """Return the write that creates a missing lock.
 
-        The new record names this process as the holder. If the holder were empty, other candidates would acquire the
-        lock at once, instead of waiting one lease duration for the leader of the deleted lock to stop.
+        The new record names this process as the holder. The lock might have been deleted while its previous leader was
+        still active, so other candidates must wait one lease duration. With an empty holder, they would acquire the
+        lock at once.
         """
         last = 0 if self.observed is None else self.observed.lease_duration or 0
         ours = self._claim(max(last, self.config.stored_duration), self._highest_term, wall)
@@ -423,7 +431,7 @@ class ElectorCore:
 
 
 def version_number(version: str) -> int:
-    """Return a resourceVersion as a number, or 0 if it is not a decimal number of the kind that etcd generates."""
+    """Return a resourceVersion as a number, or 0 if it is not a decimal number like those that etcd generates."""
     return int(version) if version.isdecimal() and len(version) <= 20 else 0
 
 

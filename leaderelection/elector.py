@@ -87,7 +87,7 @@ class LeaderElector:
     :param on_event: called with each `ElectionEvent`
     :param release_on_stop: whether to release the lock when the worker has stopped. If False, the other candidates wait
         until the lease expires
-    :param worker_timeout: seconds to wait for the worker to return after it was asked to stop; None waits without limit
+    :param worker_timeout: how many seconds the worker has to return after it was asked to stop; None for no limit
     :param name: the name used for threads, in messages and as the label of the metrics; by default ``str(lock)``
     :param clock: measures the deadlines; by default a clock that keeps running while the machine is suspended
     :param rng: the random number generator for the jitter between attempts
@@ -145,7 +145,7 @@ class LeaderElector:
         self._announced = ("", -1)
         self._failed_attempts = 0
         self._last_error = ""  # the error of the last attempt; empty if the attempt succeeded
-        self._released_at = math.inf  # when a candidate makes an early attempt because it saw that the lock is released
+        self._released_at = math.inf  # the time of the early attempt that a candidate makes after it sees a release
         self._renew_at = math.inf  # the time of an early renewal, which is sent before the retry period has passed
         self._set_leading(False)
         after_fork(self, LeaderElector._after_fork)
@@ -263,7 +263,7 @@ class LeaderElector:
         return None
 
     def _await_next_attempt(self, stop: threading.Event, retry_after: float) -> None:
-        """Wait until the candidate's next attempt is due, which is sooner if the leader releases the lock."""
+        """Wait until the candidate's next attempt is due. The wait ends early if the leader releases the lock."""
         with self._changed:
             now = self._clock.now()
             until = self._core.next_attempt(now + self._core.candidate_delay(self._rng.random()), now, retry_after)
@@ -362,7 +362,8 @@ class LeaderElector:
                     return False
                 stall = max(now - wake_at, 0.0)
                 wake_at = math.inf
-                # If the lease was just lost, skip the wait. The loss is reported only when this `with` block ends.
+                # If the lease was just lost, skip the wait, because the callbacks learn of the loss only when this
+                # `with` block ends.
                 if core.term is not None or leadership.over:
                     deadline = math.inf if core.term is None else core.term.deadline
                     wake_at = min(now + WAKE_INTERVAL, give_up_at, deadline)
@@ -403,7 +404,7 @@ class LeaderElector:
             self._attempting = False
             self._changed.notify_all()
         if renewer.ident is not None:
-            renewer.join()  # if a request is in flight, the join waits for that request's timeout at most
+            renewer.join()  # this blocks at most until the request in flight times out
 
     # -- requests to the lock ----------------------------------------------------------------------------------------
 
@@ -431,7 +432,7 @@ class LeaderElector:
                 write = core.on_read(record, self._clock.now(), wall_time())
             if write is not None:
                 self._write(write)
-        except Exception as error:  # noqa: BLE001 - any exception of a lock is a failed attempt, which is repeated
+        except Exception as error:  # noqa: BLE001 - any error from the lock fails this attempt; another attempt follows
             return self._on_failure(error)
         return 0.0
 
@@ -506,7 +507,7 @@ class LeaderElector:
         _log.warning("%s: the lease was not released and will expire", self.name)
 
     def _record_to_release(self) -> Record | None:
-        """Return a previously seen record from which to build the release, or None if the lock must be read first."""
+        """Return a cached record on which the releasing write can be based, or None if the lock must be read first."""
         return None
 
     def _on_released(self, stored: Record) -> None:
@@ -527,8 +528,8 @@ class LeaderElector:
     def _core_locked(self) -> Iterator[ElectorCore]:
         """Yield the election's state machine (`_core`) while holding the condition `_changed`.
 
-        When the block ends, `_changed` is released. After that, the changes made in the block, such as a new leader or
-        a lost lease, are reported to the callbacks.
+        When the block ends, this method releases `_changed`. It then tells the callbacks what changed in the block, for
+        example that there is a new leader or that the lease was lost.
         """
         with self._changed:
             yield self._core
@@ -537,7 +538,7 @@ class LeaderElector:
             call()
 
     def _settle(self) -> list[Callable[[], None]]:
-        """Update the `Leadership` from `_core`, and return the callbacks to call after `_changed` has been released."""
+        """Update the `Leadership` from `_core`. Return the callbacks that the caller must run after unlocking."""
         calls: list[Callable[[], None]] = []
         term, leadership = self._core.term, self._leadership
         if term is not None:

@@ -34,7 +34,7 @@ from leaderelection.leadership import Leadership
 from workqueue.arguments import not_coroutine
 
 FENCING_ANNOTATION = "leaderelection.pysedna.io/fencing-token"
-"""The annotation that stores `FencingToken.resource_version` of the last term in which the object was written."""
+"""The annotation that stores the fencing token (`FencingToken.resource_version`) of the object's last writer."""
 
 
 @checked
@@ -98,7 +98,7 @@ def _read(resource: Resource, key: ObjectKey) -> Object | None:
 def _check(stored: Object, leadership: Leadership) -> None:
     """Raise `Superseded` if the object has the fencing token of a later term.
 
-    If the annotation with the token cannot be parsed, it counts as an earlier term, and the caller overwrites it.
+    If the stored token cannot be parsed, it counts as the token of an earlier term, and the caller overwrites it.
     """
     theirs, ours = version_number(stored.annotations.get(FENCING_ANNOTATION, "")), leadership.token.resource_version
     if theirs > ours:

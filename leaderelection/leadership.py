@@ -71,7 +71,7 @@ class Leadership:
 
     @property
     def token(self) -> FencingToken:
-        """The fencing token of this term, with which a resource can reject the writes of earlier terms.
+        """The fencing token of this term. A resource can compare tokens to reject the writes of earlier leaders.
 
         The token changes if the Lease is deleted and re-created.
         """
@@ -79,7 +79,7 @@ class Leadership:
 
     @property
     def deadline(self) -> float:
-        """The time on the elector's clock at which the term ends. Each acknowledged renewal moves this time forward."""
+        """The time on the elector's clock at which the term ends. Each acknowledged renewal extends the deadline."""
         return self._deadline
 
     @property

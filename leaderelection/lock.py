@@ -98,7 +98,7 @@ class Lock(Protocol):
     def update(self, record: Record, version: Version, timeout: float) -> Record:
         """Replace the record if its version is `version`, and return it as stored.
 
-        The elector copies `record.origin` from the record that `get`, `create` or `update` returned with this version.
+        `record.origin` has the value that this lock set when it returned `version` from `get`, `create` or `update`.
 
         :param record: the holder, duration and times to store
         :param version: the version of the record on which the change is based
@@ -133,7 +133,7 @@ class WatchableLock(Lock, Protocol):
 
 @runtime_checkable
 class PatchableLock(Lock, Protocol):
-    """A lock for sharding. It stores `Record.table`, whose entries different processes can change without conflicts."""
+    """A lock for sharding. It stores `Record.table`, and lets processes change different entries without conflicts."""
 
     def patch(self, patch: Patch, timeout: float) -> Record:
         """Atomically replace the record with `patch.apply_to(record)`, and return the record as stored.
@@ -216,8 +216,8 @@ class LeaseLock(WatchableLock, PatchableLock):
                 return _record(self._leases.patch(self.key, _json_patch(patch), type="json", timeout=timeout))
             except (ConflictError, InvalidError, NotFoundError) as error:
                 # The API server returns status 422 both if a "test" operation of the JSON patch fails and if the
-                # patched Lease is invalid. Only the first case is a conflict. The second case can be recognized because
-                # its error lists causes.
+                # patched Lease is invalid. Only the first case is a conflict. The error for an invalid Lease can be
+                # recognized by its non-empty `causes`.
                 if isinstance(error, InvalidError) and error.causes:
                     raise
                 raise LockConflict(f"{self} was changed or deleted in the meantime") from error
@@ -305,7 +305,7 @@ def _add(path: str, value: object) -> dict[str, Any]:
 
 
 def _annotate(lease: dict[str, Any], record: Record) -> None:
-    """Replace the Lease's annotations that store the sharding table with the entries of `record.table`."""
+    """Store the entries of `record.table` as annotations of the Lease, replacing the previously stored entries."""
     stored = lease["metadata"].pop("annotations", None) or {}
     others = {name: value for name, value in stored.items() if not name.startswith(_TABLE_PREFIX)}
     if annotations := others | {_TABLE_PREFIX + name: text for name, text in record.table.items()}:

@@ -37,7 +37,7 @@ class ElectorMetrics(Protocol):
     def margin(self, seconds: float) -> None:
         """Report how much of the safety margin (`Config.margin`) is left after the longest stall of the current term.
 
-        A stall is a pause of the process. It is measured by how much later than planned the elector's thread woke up.
+        A stall is a pause of the process. The elector measures it as the delay with which its thread wakes from a wait.
 
         :param seconds: the margin minus the stall. A negative value means that two leaders can act at the same time
         """
@@ -58,9 +58,9 @@ class PrometheusElectorMetrics:
 
     `leader_election_master_status` and `leader_election_slowpath_total` are the same as in client-go.
     `leader_election_failed_attempts_total` also has the label `reason`, whose value is a `FailureReason`.
-    `leader_election_margin_seconds` is the safety margin between the end of this leader's term and the start of the
-    next term, minus the longest pause of the process that was measured in this term. If this value is below 0, two
-    leaders can act at the same time.
+    `leader_election_margin_seconds` is the safety margin minus the longest pause of the process in the current term.
+    The safety margin is the time between the end of this leader's term and the start of the next term. If the metric is
+    below 0, two leaders can act at the same time.
 
     :param registry: the registry to use, by default a new one; also available as the attribute `registry`
     """

@@ -77,5 +77,5 @@ class ReleaseWatcher:
             else:
                 _log.debug("%s: the watch failed: %s", self._name, describe(error))
             if isinstance(error, LockError):
-                # Honour Retry-After by keeping this thread alive, because `follow` starts no new watch until it ends.
+                # Honour Retry-After by waiting here. `follow` starts no new watch while this thread is alive.
                 self._closed.wait(error.retry_after)

@@ -1,4 +1,4 @@
-"""`Reporter`: reports what an elector does to the elector's callbacks, to its metrics and to the log."""
+"""`Reporter`: reports an elector's activity through callbacks, metrics and log messages."""
 
 from __future__ import annotations
 

@@ -93,7 +93,7 @@ class ShardElector(LeaderElector):
 
     @property
     def buckets(self) -> frozenset[int]:
-        """The buckets that this replica holds, including those that it must give up but has not yet `drained`."""
+        """The buckets that this replica holds. A bucket that is being drained counts until `drained` is called."""
         with self._changed:
             return self._core.held - {LEADER}
 
@@ -153,9 +153,9 @@ class ShardElector(LeaderElector):
         if self._attempting:
             self._watch_table()
         with self._changed:
-            # If the watch reported a change of the lock during this attempt, `_on_lock_change` decided whether to write
-            # based on the buckets that this replica held at that time. The attempt might have changed those buckets, so
-            # decide again.
+            # The watch might have reported a change of the lock during this attempt. `_on_lock_change` then used this
+            # replica's buckets at that time to decide whether a write is needed. The attempt might have changed the
+            # buckets since, so decide again.
             if self._watched is not None and self._core.should_write(self._watched):
                 self._write_soon()
             self._watched = None
@@ -171,7 +171,7 @@ class ShardElector(LeaderElector):
         try:
             if write is not None:
                 self._write(write)
-        except Exception as error:  # noqa: BLE001 - any exception of a lock is a failed attempt, which is repeated
+        except Exception as error:  # noqa: BLE001 - any error from the lock fails this attempt; another attempt follows
             return self._on_failure(error)
         return 0.0
 
@@ -186,8 +186,8 @@ class ShardElector(LeaderElector):
         return stored
 
     def _record_to_release(self) -> Record | None:
-        # A replica leaves with a patch that requires only its own table entry to be unchanged. So the patch can be
-        # built from the last observed record, even if other replicas have written the lock since.
+        # To leave the group, a replica sends a patch. The patch does not depend on the table entries of other replicas.
+        # So it can be built from the last observed record, even if other replicas have written the lock since.
         return self._core.observed
 
     def _describe_failures(self) -> str:

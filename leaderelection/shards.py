@@ -17,12 +17,11 @@ is unchanged. There are two kinds of writes:
 
 As long as `Config.margin` is not negative, no two replicas hold a bucket at the same time, for these reasons:
 
-- A member holds a bucket only after a write that lists the bucket was acknowledged. The member then lists the bucket in
-  every write until the work on the bucket has ended. A member holds no buckets after its deadline, which counts from
-  when its last acknowledged write was *sent*.
-- A claim takes only buckets that are not listed in any entry that stays in the table. After the table was read, only
-  another claim could have taken such a bucket. That other claim would have changed the roster, so the later claim
-  fails.
+- A member holds a bucket only after it has added the bucket to its entry and that write was acknowledged. The member
+  then lists the bucket in every write until the work on the bucket has ended. A member holds no buckets after its
+  deadline. The deadline counts from the time at which the member *sent* its last acknowledged write.
+- A claim takes a bucket only if no remaining entry lists that bucket. After the table was read, only another claim
+  could have taken the bucket. That other claim would have changed the roster, so the later claim fails.
 - Each write tests the member's own entry, or the roster if the member has no entry yet. So a write that arrives late
   cannot undo a newer write.
 - A process removes another member's entry in only two cases: the member has left, or the process has seen the entry
@@ -32,13 +31,13 @@ As long as `Config.margin` is not negative, no two replicas hold a bucket at the
   So to a plain elector, the lock appears to have a live leader until every member has left or expired. A member stops
   if it sees a holder other than `SHARDED`.
 - A replica starts a new, empty table only in situations in which an elector without sharding could acquire the lock.
-- If an entry is unreadable, or the roster names an entry that is missing, the member that wrote the entry might hold
-  any bucket. Such an entry is treated as listing all buckets, and expires after the lock's lease duration. Until then,
-  the other members keep their buckets, but cannot take additional ones.
-- A replica that still holds buckets might be missing from the table if the lock was deleted, if the roster is
-  unreadable, or if the table lacks this member's last write. In these cases, the next claim adds a placeholder name to
-  the roster, without an entry. The missing entry is treated as listing all buckets, so no bucket can be taken until
-  the placeholder expires.
+- An entry might be unreadable, or might be missing although the roster names it. The member that wrote the entry might
+  then hold any bucket. Such an entry is treated as listing all buckets, and expires after the lock's lease duration.
+  Until then, the other members keep their buckets, but cannot take additional ones.
+- In three situations, the table might lack a replica that still holds buckets: the lock was deleted, the roster is
+  unreadable, or this member's last write is missing from the table. The next claim then adds a placeholder name to the
+  roster, without an entry. The missing entry is treated as listing all buckets, so no bucket can be taken until the
+  placeholder expires.
 
 If the lock is restored from a backup, a process that has not written since the backup cannot tell that the table is
 outdated, and might take buckets that another member still holds. So, as with leader election, the API servers must stay
@@ -116,7 +115,7 @@ class Member(msgspec.Struct, frozen=True, rename="camel"):
 
 class _Roster(msgspec.Struct, frozen=True):
     members: frozenset[str]
-    claim: str  # identifies the write that stored this list of members, so that the stored value never repeats
+    claim: str  # identifies the write that stored this roster, so that no two writes store the same value
 
 
 Table = dict[str, Member]
@@ -125,8 +124,8 @@ Table = dict[str, Member]
 class ShardCore(ElectorCore):
     """The state of one replica. Not thread-safe.
 
-    After each acknowledged write, call `claim` to find out whether a second write is needed, such as one that takes
-    free buckets.
+    After each acknowledged write, call `claim` to find out whether a second write is needed, for example to take free
+    buckets.
     """
 
     def __init__(self, identity: str, config: Config) -> None:
@@ -161,7 +160,7 @@ class ShardCore(ElectorCore):
         return next((each.identity for each in self.table.values() if each.identity and LEADER in each.buckets), "")
 
     def drained(self, buckets: Iterable[int]) -> bool:
-        """Give up those of the given buckets that are in `draining`, and return whether any bucket was given up.
+        """Give up each given bucket that is in `draining`. Return whether any bucket was given up.
 
         If this replica's ability is `Ability.NONE`, any held bucket except `LEADER` can be given up.
         """
@@ -201,9 +200,9 @@ class ShardCore(ElectorCore):
         """Return a claim, or None if no claim is needed.
 
         A claim is a write that takes free buckets, removes expired entries or repairs the list of members (the roster).
-        If a claim is rejected with a conflict, it does not renew this member's lease, so a separate renewal must still
-        succeed before the deadline. If the time left is too short for both requests, the members avoid conflicts by
-        taking turns: only the member that `_is_next` selects sends a claim.
+        A claim can be rejected with a conflict. The member must then still send a renewal before its deadline. If the
+        remaining time is too short for both a claim and a renewal, the members avoid conflicts by taking turns. In that
+        case, this member sends a claim only if `_is_next` returns True.
         """
         self.expire(now)
         if self.term is None or self.observed is None or self._gone or self._must_read:
@@ -224,7 +223,7 @@ class ShardCore(ElectorCore):
         self._must_read = write.patch is None or ROSTER in write.patch.entries
 
     def on_conflict(self) -> None:
-        """Record that the last write was rejected, so that this member's entry is as it was before."""
+        """Record that the last write was rejected, which means that this member's entry has not changed."""
         self._must_read = False
 
     def on_write_response(self, record: Record, now: float) -> None:
@@ -305,8 +304,8 @@ class ShardCore(ElectorCore):
         patch = Patch(SHARDED, {name: stored[name] for name in entries if name in stored}, entries, fields)
         if record is not None and record.holder == SHARDED and ROSTER in stored:
             return self._write_of(patch, acquires=self.term is None)
-        # A patch detects competing writes by requiring that the stored list of members (the roster) is unchanged. The
-        # lock has no such list yet, so write the whole record instead, conditional on the version that was just read.
+        # A patch detects competing writes by requiring that the stored list of members (the roster) is unchanged. This
+        # lock has no roster yet. So replace the whole record instead, on the condition that its version is unchanged.
         written = patch.apply_to(replace(record or Record(), holder=SHARDED))
         assert written is not None
         return Write(written, None if record is None else record.version, acquires=self.term is None)
@@ -363,7 +362,8 @@ class ShardCore(ElectorCore):
     def _is_listed(self) -> bool:
         """Return whether this member's entry, as last observed, is up to date and lists all buckets in `held`.
 
-        A renewal writes `held` to the entry, but must never add a bucket. That is certain only if this returns True.
+        A renewal copies `held` to the entry, but is not allowed to add a bucket to the entry. So a renewal is safe only
+        if this method returns True.
         """
         return self._is_up_to_date(self.table) and self.held <= self.table[self.name].buckets
 
@@ -386,8 +386,8 @@ class ShardCore(ElectorCore):
     def _is_next(self, table: Table) -> bool:
         """Return whether it is this member's turn to send a claim (a write that takes buckets or removes members).
 
-        The turn goes to the first member, ordered by name, that holds fewer buckets than it should. If there is no such
-        member, the turn goes to the first member whose ability qualifies it for buckets.
+        The members are ordered by name. The turn goes to the first member that holds fewer buckets than its share. If
+        there is no such member, the turn goes to the first member whose `Ability` is high enough to get buckets.
         """
         shares = self._shares(table)
         lacking = [
@@ -403,7 +403,7 @@ class ShardCore(ElectorCore):
 
     def _surplus(self, table: Table) -> frozenset[int]:
         # A member without an identity is a placeholder for a missing or unreadable entry, and is assumed to hold all
-        # buckets. While it is in the table, no member could take the buckets that we give up, so keep them.
+        # buckets. While the table has a placeholder, no member can take a bucket, so giving up buckets is pointless.
         if not all(member.identity for member in table.values()):
             return frozenset()
         kept = sorted(self.held - self.draining - {LEADER}, reverse=True)

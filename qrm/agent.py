@@ -33,7 +33,7 @@ SYNC_SECONDS = 5.0
 """The longest time between two synchronizations of the backends with the pods. Katalyst uses the same interval."""
 
 SETTLE_SECONDS = 0.1
-"""The delay before a pod change is synchronized. All changes within this time share one synchronization."""
+"""How long the agent waits after a pod has changed, so that one synchronization covers all changes in that time."""
 
 RETRY_SECONDS = 1.0
 """The longest time between two synchronizations while a backend, the `PodSource` or the `StartSource` is failing."""
@@ -71,7 +71,7 @@ class KillSource(Protocol):
         """Wait for OOM kills and return them. Return an empty list if there is no kill within `timeout` seconds."""
 
     def complete(self, kills: Sequence[Kill]) -> Sequence[Kill]:
-        """Return the kills with all available details added. Looking up the details takes extra time."""
+        """Return the kills, completed with all available details. Looking up the details takes extra time."""
 
 
 class StartSource(Protocol):
@@ -84,11 +84,14 @@ class StartSource(Protocol):
         """Return the cgroups of the containers that a new process has recently joined, for example through `exec`."""
 
     def complete(self, pods: Iterable[Pod]) -> list[Pod]:
-        """Return the pods, after adding the started containers that their status does not list yet."""
+        """Return the pods. Add to each pod the containers that have started but are not yet listed in its status."""
 
 
 class Tracker(Backend, Protocol):
-    """A backend that also tracks the running containers: `ScoreAdjuster` if it is in use, else `ContainerTracker`."""
+    """A backend that also tracks the running containers: either `ScoreAdjuster` or `ContainerTracker`.
+
+    `ContainerTracker` is used only if `ScoreAdjuster` is not.
+    """
 
     @property
     def containers(self) -> Sequence[Container]:
@@ -109,7 +112,7 @@ class AgentStatus:
     """A snapshot of an agent's problems and counters."""
 
     problems: Mapping[str, str]
-    """The current error message of each part of the agent, such as a backend, by name; "" if the part works."""
+    """{name of a part of the agent, such as a backend: its current error message}. The message is "" if it works."""
     pods: int
     invalid: int
     """The number of pods with invalid annotations."""
@@ -255,7 +258,7 @@ class Agent:
         self._synced_at = self._clock.now()
 
     def _deleted_but_running(self, listed: Collection[Pod]) -> list[Pod]:
-        """Return the pods that were force-deleted but still have processes, so that they keep their priority.
+        """Return the pods that were force-deleted but still have processes. These pods must keep their priority.
 
         Mirror pods are left out. The kubelet recreates a deleted mirror pod with a new UID, and the containers then
         belong to the new pod.
@@ -316,8 +319,8 @@ class Agent:
             self._tracker.on_kills([kill.pid for kill in kills if source.local_ids])
         finally:
             # `on_kills` has made only the urgent changes, so schedule a full sync. Delay the sync until the killed
-            # process has exited, because a sync needs memory and could otherwise cause the next kill. If the kill did
-            # not end a container, wait longer, so that a series of such kills does not cause one sync per kill.
+            # process has exited, because a sync needs memory and could otherwise cause the next kill. If the container
+            # survived the kill, wait longer, so that repeated kills in that container do not each cause a sync.
             ended = len(self._tracker.containers) < len(containers)
             self._queue.add_after(_SYNC, SETTLE_SECONDS if ended else RETRY_SECONDS)
             if not source.local_ids:

@@ -1,8 +1,8 @@
 """`Ceilings`: the highest priority that the pods of each namespace may have.
 
 Anyone who can create a pod can write its annotations and give it a system priority class, so a pod's own fields cannot
-be trusted. The ceilings come from the options of the agent and the webhook instead, which only an administrator can
-change. `qrm.qos.priority_of` applies the ceilings.
+be trusted. The ceilings therefore come from the options of the agent and the webhook. Only an administrator can change
+those options. `qrm.qos.priority_of` enforces the ceilings.
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ from qrm.qos import LAST, QoSLevel
 MIRROR_KEY = "kubernetes.io/config.mirror"
 """The annotation that identifies the mirror pod of a static pod.
 
-A tenant gains nothing by forging this annotation. It cannot be added to an existing pod, and if a pod is created with
-the annotation through the API server, no kubelet starts that pod.
+A tenant gains nothing by forging this annotation. The annotation cannot be added to an existing pod. And if a tenant
+creates a pod with the annotation through the API server, no kubelet starts that pod.
 """
 
 _OTHERS = "*"
@@ -31,8 +31,8 @@ _ENTRY = re.compile(r"(.*)=(-?[0-9]{1,9})")
 class Ceilings:
     """The highest priority in each namespace.
 
-    The default is 300 in `kube-system` and 0 in all other namespaces. A pod without annotations has the priority 0, so
-    a tenant's pods cannot get a higher priority than that until an administrator raises the namespace's ceiling.
+    The default ceiling is 300 in `kube-system` and 0 in all other namespaces. A pod without annotations has the
+    priority 0. A tenant's pods cannot get a priority above 0 until an administrator raises the namespace's ceiling.
     """
 
     namespaces: Mapping[str, int] = field(default_factory=lambda: {"kube-system": LAST})
@@ -41,7 +41,7 @@ class Ceilings:
 
     @classmethod
     def parse(cls, entries: Iterable[str]) -> Self:
-        """Return the default ceilings, changed by `entries`.
+        """Return the ceilings that result when `entries` override the default ceilings.
 
         :param entries: strings such as `shop=199`, or `*=99` for all namespaces without a ceiling of their own. If a
             namespace appears more than once, the last entry wins.

@@ -1,12 +1,12 @@
 """Find the cgroups of containers, and the processes in them.
 
-Every runtime puts the container's ID into the last component of the cgroup path. The rest of the path varies: it
-depends on the cgroup driver (cgroupfs or systemd) and on the kubelet's cgroup root, and it may contain the pod's UID
-with underscores or the hash of a static pod. So this module does not build paths from a pod. It searches the existing
-cgroups for the container IDs that the pod's status lists.
+Every runtime puts the container's ID into the last component of the cgroup path. The rest of the path depends on the
+cgroup driver (cgroupfs or systemd) and on the kubelet's cgroup root. The path may also spell the pod's UID with
+underscores, or contain a static pod's hash instead of the UID. So this module does not build paths from a pod. It takes
+the container IDs from the pod's status, and searches the existing cgroups for them.
 
-A sandboxed runtime, such as gVisor or Kata, keeps the processes elsewhere in the pod's cgroup. The pod's cgroup is
-recognised by the UID in its name.
+A sandboxed runtime, such as gVisor or Kata, does not put the processes into the container's cgroup. It keeps them
+elsewhere in the pod's cgroup. This module recognises the pod's cgroup by the UID in its name.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ _CONTAINER = re.compile(r"(?:(?P<kind>[a-z-]+)[-:])?(?P<id>[0-9a-f]{64})(?:\.sco
 _POD = re.compile(r"(?:[a-z-]+-)?pod(?P<uid>[0-9a-f]{8}(?:[-_]?[0-9a-f]{4}){3}[-_]?[0-9a-f]{12})(?:\.slice)?")
 
 _NO_PROCESSES = (errno.ENOENT, errno.ENODEV, errno.EOPNOTSUPP, errno.ENAMETOOLONG)
-"""The errors after which a cgroup is treated as having no processes.
+"""If reading a cgroup fails with one of these errors, the cgroup is treated as having no processes.
 
-These errors occur if the cgroup has just been removed, or if it is a threaded cgroup, whose processes are listed by its
-parent. They also occur if a container has nested its cgroups so deeply that the path is too long. Such a container must
-not keep us from finding the other containers.
+These errors occur if the cgroup has just been removed. They occur for a threaded cgroup, because only its parent lists
+the processes. They also occur if a container has nested its cgroups so deeply that the path is too long. Such a
+container must not keep us from finding the other containers.
 """
 
 
@@ -38,7 +38,7 @@ class Hierarchies(NamedTuple):
     map: str
     """The hierarchy whose cgroup IDs are the keys of the BPF map. On cgroup v1 this is `cpu`, as in Katalyst."""
     memory: str
-    """The hierarchy in which memory is limited, and whose `cgroup.procs` this package reads."""
+    """The hierarchy of the memory controller. This package reads `cgroup.procs` from this hierarchy."""
 
 
 def hierarchies(mounts: str) -> Hierarchies:
@@ -63,7 +63,7 @@ def hierarchies(mounts: str) -> Hierarchies:
 
 
 def container_cgroups(paths: Iterable[str]) -> dict[str, str]:
-    """Return the containers among the cgroups `paths`, as {container ID: path}.
+    """Return {container ID: path} for each cgroup in `paths` that belongs to a container.
 
     The cgroup of CRI-O's container monitor (conmon) is skipped, although its path also contains the container ID.
     """
@@ -72,7 +72,7 @@ def container_cgroups(paths: Iterable[str]) -> dict[str, str]:
         match = _CONTAINER.fullmatch(path.rstrip("/").rpartition("/")[2].rpartition(".slice:")[2])
         if match and not (match["kind"] or "").endswith("conmon"):
             known = found.get(match["id"])
-            if known is None or len(path) < len(known):  # a cgroup inside the container may repeat the ID
+            if known is None or len(path) < len(known):  # a nested cgroup may have the container's ID in its name too
                 found[match["id"]] = path
     return found
 
@@ -86,7 +86,7 @@ def pod_uid(cgroup: str) -> str:
 def check_found(containers: Collection[str], found: Collection[str]) -> None:
     """Raise `QrmError` if containers are running, but no cgroup was found for any of them.
 
-    In that case, this process does not see the node's cgroups.
+    That result means that this process cannot see the node's cgroups.
     """
     if containers and not found:
         raise QrmError(
@@ -96,7 +96,7 @@ def check_found(containers: Collection[str], found: Collection[str]) -> None:
 
 
 def walk(root: str) -> Iterator[str]:
-    """Yield every cgroup below `root`. Cgroups that are removed at the same time may be missing."""
+    """Yield every cgroup below `root`. A cgroup might be skipped if it is removed during the walk."""
     stack = [root]
     while stack:
         below = children(stack.pop())
@@ -110,7 +110,7 @@ def processes(cgroup: str) -> list[int]:
     For the cgroup of a pod, the descendants are left out, because each child cgroup is treated as a separate container.
     """
     found: list[int] = []
-    below = () if pod_uid(cgroup) else walk(cgroup)  # cri-o, and systemd in a container, create more cgroups
+    below = () if pod_uid(cgroup) else walk(cgroup)  # CRI-O creates nested cgroups, and so does systemd in a container
     for path in (cgroup, *below):
         try:
             with open(f"{path}/cgroup.procs", "rb") as file:
@@ -162,8 +162,8 @@ class CgroupFinder:
     def find(self, containers: Iterable[str]) -> dict[str, str]:
         """Return the cgroups of `containers`, as {container ID: path}.
 
-        Pass all containers of interest in each call, because the cached paths of other containers are dropped.
-        Containers without a cgroup are missing from the result: they have ended, or are just starting.
+        Pass all containers of interest in each call, because this method forgets the paths of all other containers. The
+        result omits containers without a cgroup. Such containers have ended, or are just starting.
         """
         requested = set(containers)
         self._walked = False
@@ -173,7 +173,7 @@ class CgroupFinder:
         return dict(self._found)
 
     def unlisted(self, pod: Pod) -> list[str]:
-        """Return the pod's own cgroup, followed by its child cgroups that belong to no container in `pod.containers`.
+        """Return the pod's own cgroup, followed by the child cgroups that match no container in `pod.containers`.
 
         Call `find` first. The cgroups of CRI-O's container monitor (conmon) are left out.
         """
@@ -192,7 +192,7 @@ class CgroupFinder:
     def _walk(self) -> list[str]:
         """Return all cgroups, and remember which of them are the cgroups of pods."""
         paths, self._walked = list(walk(self.root)), True
-        # Ignore pod cgroups inside another pod's cgroup. A container could create them to impersonate a pod.
+        # Ignore a pod cgroup that is nested in another pod's cgroup. A container could create one to impersonate a pod.
         self._pods = {
             uid: path for path in paths if (uid := pod_uid(path)) and not any(map(pod_uid, path.split("/")[:-1]))
         }

@@ -1,6 +1,7 @@
 """`HandlerRegistry`: functions that the memory plugin runs when it receives a call from Katalyst's resource manager.
 
-The agent's `remove` method is registered for `RemovePod`, so a pod's priority is removed before that call returns.
+The agent's `remove` method is registered as a handler for the gRPC call `RemovePod`. A pod's priority is therefore
+removed before `RemovePod` returns.
 """
 
 from __future__ import annotations

@@ -55,7 +55,8 @@ class NodeConfig:
     ceilings: Ceilings = DEFAULT_CEILINGS
     """The highest priority in each namespace, for the memory plugin.
 
-    The plugin needs its own copy, because it receives requests for a new pod before the `PodSource` lists that pod.
+    The plugin needs its own copy of the ceilings, because it gets requests for a new pod before the `PodSource` lists
+    that pod.
     """
 
 
@@ -65,9 +66,9 @@ def cgroup_hierarchies() -> Hierarchies:
 
 
 class Node:
-    """Runs the agent and, if it is enabled, Katalyst's memory plugin. Call `start` and `stop` only once.
+    """Runs the agent, and also Katalyst's memory plugin if the plugin is enabled. Call `start` and `stop` only once.
 
-    :raises QrmError: this machine has no cgroups, or a package is missing
+    :raises QrmError: this machine has no cgroups, or a required Python package is not installed
     """
 
     def __init__(self, config: NodeConfig, pods: PodSource, record: Record) -> None:
@@ -101,7 +102,7 @@ class Node:
         self.agent = Agent(pods, backends, tracker, Reports(record), kills=self._observer, starts=self._starts)
 
     def start(self) -> None:
-        """Start all threads. Raises QrmError if another process uses the state of the memory plugin."""
+        """Start all threads. Raises QrmError if another process is using the memory plugin's state file."""
         if self._plugin is not None:
             self._plugin.start()
         if self._maps is not None:
@@ -121,7 +122,8 @@ class Node:
     def checks(self) -> dict[str, Callable[[], str]]:
         """Return the readiness checks by name.
 
-        A check raises QrmError if its component is failing. Otherwise it returns a description of any limitation.
+        A check raises QrmError if its component is failing. If the component works only with limitations, the check
+        returns a description of them.
         """
         return {name: partial(self._check, name) for name in {**self.agent.status().problems, **self._details}}
 
@@ -152,7 +154,7 @@ class Node:
 
 
 class _PluginState:
-    """A `Backend` that frees the memory plugin's allocations for deleted pods that the resource manager missed."""
+    """A `Backend` that frees a deleted pod's memory in the plugin if the resource manager has missed the deletion."""
 
     def __init__(self, plugin: MemoryPlugin) -> None:
         self.sync = plugin.sync

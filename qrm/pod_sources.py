@@ -18,8 +18,8 @@ from qrm.trimmed_pods import TrimmedPods
 _PAGE_SIZE = 20
 """The number of pods per list request.
 
-The number is small because a page holds complete pod objects until their unused fields are removed. The page must fit
-into the agent's memory, even if each pod is as large as the API server allows.
+The number is small because each page of the list arrives with complete pod objects. The agent removes the unused fields
+only afterwards. A page must fit into the agent's memory, even if each pod is as large as the API server allows.
 """
 
 
@@ -29,7 +29,7 @@ class PodSource(Protocol):
     def start(self, changed: Callable[[], object]) -> None:
         """Start the source without blocking.
 
-        The source calls `changed`, from any thread, once the pods are known and after each change.
+        The source calls `changed` when it first knows the pods, and again after each change. It may use any thread.
         """
 
     def pods(self) -> list[Pod]:
@@ -46,7 +46,7 @@ class PodSource(Protocol):
 
 
 class ApiPods:
-    """The pods that the API server has for a node.
+    """Provides the pods of a node from the API server.
 
     While the API server cannot be reached, `pods` returns the last known pods.
     """

@@ -35,7 +35,7 @@ class Pod:
     ceiling: int = LAST
     """The highest priority that the pod may have."""
     starting: bool = False
-    """Whether a container may start at any moment: the pod is pending, or a container waits to be restarted."""
+    """Whether a container may start at any moment, because the pod is pending or a container awaits a restart."""
     priority: int = field(init=False)
     """The OOM priority that the pod gets on the node. It is derived from the other fields."""
     problem: str = field(init=False)

@@ -22,13 +22,16 @@ ENHANCEMENT_KEY = "katalyst.kubewharf.io/memory_enhancement"
 PRIORITY_KEY = "oom_priority"
 
 MAX_ENHANCEMENT_LENGTH = 2048
-"""The maximum length of `memory_enhancement`. Kubernetes allows 256 KiB, which nodes would take too long to parse."""
+"""The maximum length of the annotation `memory_enhancement`.
+
+Kubernetes allows 256 KiB, but an annotation of that size would take too long to parse on the node.
+"""
 
 LAST = 300
 """The priority of pods that are killed only when no other pod is left. Allowed for every QoS level."""
 
 IGNORED = -300
-"""The priority with which a pod opts out, so that the kernel's own rules apply. Allowed for every QoS level."""
+"""The priority that opts a pod out, so that the kernel treats the pod as usual. Allowed for every QoS level."""
 
 
 class QoSLevel(enum.Enum):
@@ -144,9 +147,9 @@ def priority_of(
     other invalid value is treated as unset. A critical pod without a valid priority gets `LAST`. A node-critical pod
     gets `IGNORED` instead, because the kubelet already protects it.
 
-    No pod gets a priority above `ceiling`. A pod may opt out with `IGNORED` only if `ceiling` is 300. Otherwise, a
-    Guaranteed pod could opt out to keep the low `oom_score_adj` that the kubelet gave it, and would outlive more
-    important pods.
+    No pod gets a priority above `ceiling`. A pod may opt out with `IGNORED` only if `ceiling` is 300. Without this
+    rule, a Guaranteed pod could opt out to keep the low `oom_score_adj` that the kubelet gave it. The pod would then
+    outlive more important pods.
 
     :param annotations: the pod's `metadata.annotations`
     :param ceiling: the highest priority that the pod may have; see `Ceilings`

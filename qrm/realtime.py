@@ -1,9 +1,9 @@
 """Keep this process responsive on a node that has run out of memory.
 
 Before the kernel kills a process, it drops every page that it can read from disk again, including the agent's code.
-After the kill, the process that needs the memory keeps allocating. Before that process has used up the freed memory,
-the agent must raise the `oom_score_adj` of the containers that should be killed next. So the agent cannot afford to
-wait for the disk or for a CPU.
+After the kill, the process that caused the memory shortage keeps allocating, and soon uses up the freed memory. By
+then, the agent must have raised the `oom_score_adj` of the containers that should be killed next. So the agent cannot
+afford to wait for the disk or for a CPU.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ class RealtimeBudget:
         self._thread = threading.Thread(target=self._run, name="qrm-budget", daemon=True)
 
     def start(self) -> None:
-        """Start measuring the processor use, but only if `enter_realtime` has raised the calling thread's priority."""
+        """Start measuring the CPU use. Do nothing unless `enter_realtime` has raised the calling thread's priority."""
         if _policy(0) == _SCHED_RR:
             self._thread.start()
 
@@ -132,7 +132,7 @@ def _set_policy(thread: int, policy: int) -> None:
 def _lock_memory() -> None:
     try:
         resource.setrlimit(resource.RLIMIT_MEMLOCK, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
-    except ValueError:  # the limit on locked memory still applies, so locking future pages could make allocations fail
+    except ValueError:  # locked memory is still limited, so locking future pages could make allocations fail
         steps = [_MCL_CURRENT]
     else:  # lock future pages only once they are used, because most of a thread's stack is never used
         steps = [_MCL_CURRENT, _MCL_FUTURE | _MCL_ONFAULT]

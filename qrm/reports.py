@@ -34,7 +34,7 @@ class KillKind(NamedTuple):
     of a cgroup with several pods, or "unknown".
     """
     in_order: bool
-    """False if a less important pod was still running, and should have been killed instead."""
+    """False if a less important pod was still running. That pod should have been killed instead."""
 
 
 class Reports:
@@ -77,16 +77,16 @@ class Reports:
     def on_kills(self, kills: Iterable[Kill], containers: Iterable[Container]) -> None:
         """Report OOM kills. `containers` are the containers that were running before the first of the kills.
 
-        When the kernel kills a whole cgroup, it announces each process, and sometimes each thread. Only the first of
-        these announcements is reported.
+        When the kernel kills a whole cgroup, it announces a kill for each process, and sometimes for each thread. This
+        method reports only the first of these kills.
         """
         running, ended = list(containers), set[Container]()
         for kill in kills:
             victim = judge(kill, running).victim
             if self._is_repeat(kill, victim):
                 continue
-            # Leave out the containers hit by earlier kills in this batch, because they were no longer running. Keep the
-            # victim's own container, because several kills may hit the same container.
+            # Leave out the containers that earlier kills in this batch have hit, because they were no longer running.
+            # Keep the victim's own container, because several kills may hit the same container.
             verdict = judge(kill, [container for container in running if container == victim or container not in ended])
             if verdict.victim is None:
                 _log.info("%s", verdict.text)

@@ -28,7 +28,8 @@ _METADATA = ("namespace", "name", "uid", "resourceVersion", "deletionTimestamp",
 def trim(obj: Object) -> Object:
     """Return a copy of a pod object with only the fields that the agent reads.
 
-    The copy yields the same `Pod` and `PodInfo` as the original, except that unused annotations are missing.
+    `Pod.from_object` and `PodInfo.from_object` return the same results for the copy as for the original, except that
+    unused annotations are missing.
     """
     pod = obj.to_dict()
     metadata, spec, status = pod["metadata"], pod["spec"], pod.get("status") or {}
@@ -75,7 +76,7 @@ def _texts(fields: Mapping[str, Any], *names: str) -> dict[str, Any]:
 
 
 class TrimmedPods(ListWatch):
-    """Applies `trim` to each pod of `source` as it arrives."""
+    """Wraps `source`, and calls `trim` on each pod as the pod arrives."""
 
     def __init__(self, source: ListWatch) -> None:
         self._source = source

@@ -36,7 +36,7 @@ class _Sleeper:
     def __init__(self) -> None:
         self.loop = asyncio.get_running_loop()
         self.event = asyncio.Event()
-        self.due = math.inf  # the due time of a delayed item, if this task has set its timeout for that item
+        self.due = math.inf  # if this task has set its timeout for a delayed item, the time at which that item is due
 
     def wake(self) -> bool:
         """Wake the task, from any thread. Returns False if the task can never run because its loop is closed."""
@@ -53,10 +53,10 @@ class _Sleeper:
         return True
 
     def is_collected(self) -> bool:
-        """Return whether the task's event loop has stopped, which means that the garbage collector is ending the task.
+        """Return whether the garbage collector is ending the task. This is the case if its event loop has stopped.
 
-        The task calls this method when it ends. If the result is True, the task must not acquire the queue's lock,
-        because the garbage collector might be running in a thread that already holds that lock.
+        The task calls this method just before it ends. If the result is True, the task must not acquire the queue's
+        lock, because the garbage collector might be running in a thread that already holds that lock.
         """
         return not self.loop.is_running()
 
@@ -68,13 +68,13 @@ class AsyncWorkQueue(QueueShell[T]):
     `add` and `done`, are synchronous. They hold a lock only for microseconds, so you can call them from any thread,
     including the thread of the event loop.
 
-    If a task is cancelled in `get`, for example by `asyncio.timeout`, no item is lost or stays marked as being
-    processed. `get` does not yield to the event loop while items are ready, so a worker that awaits nothing else
-    starves other tasks.
+    If a task is cancelled in `get`, for example by `asyncio.timeout`, no item is lost, and no item stays marked as
+    being processed. `get` does not yield to the event loop while items are ready. So a worker starves other tasks if
+    `get` is the only thing that it awaits.
 
     A queue can be created without an event loop, and can be shared by tasks of several loops in different threads.
     Cancel waiting tasks before you close their loop, as `asyncio.run` does. Otherwise, the tasks of other loops might
-    not be woken when a delayed item is due, although the item is not lost.
+    not be woken when a delayed item is due. The item would still stay in the queue.
 
     :param name: the name of the queue, used in error messages and as the label of the metrics
     :param rate_limiter: computes the delays of `add_rate_limited`. By default, the delay of an item doubles with each
@@ -93,8 +93,9 @@ class AsyncWorkQueue(QueueShell[T]):
         """Wait until an item is ready, and return it. Call `done` when you have processed the item.
 
         :param timeout: seconds to wait for an item; None waits without limit, and 0 or less does not wait
-        :raises ShutDown: the queue was shut down and no item is ready. `get` does not wait for an item that was added
-            again while being processed, because the worker that calls `done` for it is expected to call `get` next
+        :raises ShutDown: the queue was shut down and no item is ready. Another worker might still be processing an item
+            that was added again. `get` does not wait for that item, because the other worker is expected to call `get`
+            after `done`
         :raises GetTimeout: no item became ready in time
         """
         self._acquire()

@@ -1,14 +1,15 @@
 """`checked`: a decorator that checks the arguments of each call against their annotations.
 
-Without a check, the string "false" turns a flag on, a single name is treated as a list of characters, and an
-``async def`` callback is called but never runs. So constructors, methods that register callbacks and methods that send
-requests check their arguments. They raise a TypeError that names the argument, the allowed values and the given value.
+Without a check, the string "false" turns a flag on, a single name is treated as a list of characters, and the body of
+an ``async def`` callback never runs. So pysedna checks the arguments of constructors, of methods that register
+callbacks, and of methods that send requests. A failed check raises a TypeError that names the argument, the allowed
+values and the given value.
 Hot paths such as `WorkQueue.add` are not checked.
 
 When a function is first called, each of its annotations is converted to a `Rule`. The rules are stricter than a type
 checker in cases where Python would hide a mistake. A bool is not accepted as a number, and a string or a dict is not
 accepted as a list. A callback may be an async function or a generator function only if the parameter's annotation
-allows that. The rules do not check ranges of values, which the functions check themselves.
+allows that. The rules do not check whether a value is in range. Each function does that itself.
 
 All packages of pysedna use this module. It is part of `workqueue` because the other packages import `workqueue` anyway.
 """
@@ -80,7 +81,7 @@ class Checker:
         return cast(F, self._wrap(function))
 
     def value(self, value: object, argument: str, rule: Rule) -> None:
-        """Check one value in a function that is not decorated. Raises TypeError unless `rule` accepts the value."""
+        """Raise TypeError unless `rule` accepts the value. Use this method in functions that lack the decorator."""
         if not rule.accepts(value):
             raise self._error(value, argument, rule)
 
@@ -264,7 +265,7 @@ def _callback(parameters: Any, result: Any) -> Rule:
 
 
 def _is_factory(function: Any, result: Any) -> bool:
-    """Return whether `function` creates callbacks, and was passed by mistake where a callback is expected.
+    """Return whether `function` is a factory of callbacks that the user passed by mistake instead of a callback.
 
     An example is ``predicates=[field_changed]``, where the user forgot to call `field_changed`.
     """

@@ -30,8 +30,8 @@ class Clock(Protocol):
         """Wait until `condition` is notified or `timeout` seconds pass. Returns False if the wait timed out.
 
         If the caller called `now()` just before, the timeout counts from that call. A timeout of NaN raises ValueError.
-        Like any wait on a condition variable, this method might return early, so call it in a loop that checks what you
-        are waiting for.
+        Like any wait on a condition variable, this method might return early. So call it in a loop, and check each time
+        whether the awaited state has been reached.
 
         :param condition: must be held by the caller. It is released during the wait, and held again on return
         :param timeout: seconds on this clock; None waits without limit

@@ -16,9 +16,9 @@ Items with a higher priority are returned first. *Ageing* keeps low-priority ite
 
 Each queued item is represented by an *entry*. Ready entries are kept in the order in which they became ready. As long
 as all ready entries have the same priority, `get` returns them in that order. When a second priority appears, the
-entries are also grouped by priority, and each group is called a *priority class*. The classes exist until no entry is
-ready any more. So a queue that uses no priorities spends no time on priority classes, and creating the classes takes
-at most one step per entry.
+entries are also grouped by priority, and each group is called a *priority class*. The classes are dropped when the last
+ready entry has left. So a queue that uses no priorities spends no time on priority classes, and creating the classes
+takes at most one step per entry.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ __all__ = ["AGEING_INTERVAL", "QueueEntry", "QueueState", "Statistics", "require
 T = TypeVar("T")
 
 AGEING_INTERVAL = 8
-"""In at most one of this many consecutive calls, `get` ignores the priorities and returns the oldest ready item."""
+"""At most once in this many calls, `get` ignores the priorities and returns the oldest ready item."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,9 +55,9 @@ class Statistics:
     pending: int
     """Items that were added again while in process, and that will become ready after `done`."""
     adds: int
-    """How often an item was added without a delay, or a delayed item became due.
+    """The number of times that an item was added without a delay, or that a delayed item became due.
 
-    An add does not count if the item was already ready, or was already queued to run again after `done`.
+    Adding an item does not count if the item was already ready, or was already queued to run again after `done`.
     """
     retries: int
     """Calls of `add_after` and `add_rate_limited`."""
@@ -105,8 +105,8 @@ def _entry(item: T, priority: int, at: float) -> QueueEntry[T]:
 class _Wait(Generic[T]):
     """A delayed item that is not due yet.
 
-    The heap of due times (`QueueState._heap`) can have several entries for the item. Only the entry whose order number
-    equals `order` is valid, and the other entries are stale.
+    The heap of due times (`QueueState._heap`) can have several entries for the item. Each heap entry has a sequence
+    number. Only the entry whose number equals this object's `order` is valid, and the other entries are stale.
     """
 
     __slots__ = ("due", "item", "order", "priority")
@@ -144,7 +144,7 @@ class QueueState(Generic[T]):
         self._order = 0
         self.shutting_down = False
         self._adds = self._retries = self._gets = self._aged = self._cancelled = self._dropped = 0
-        self._gets_when_aged = 0  # the value of `_gets` after an item was last chosen by age instead of by priority
+        self._gets_when_aged = 0  # the value of `_gets` just after `get` last chose an item by age, not by priority
 
     # -- adding ------------------------------------------------------------------------------------------------------
 
@@ -318,7 +318,7 @@ class QueueState(Generic[T]):
         return math.inf
 
     def promote(self, now: float) -> bool:
-        """Make the delayed items that are due ready, and return whether any item is ready.
+        """Move each delayed item that is now due to the ready state. Return whether any item is ready.
 
         If a due item is still being processed, it becomes ready only after `done`.
         """
@@ -339,8 +339,8 @@ class QueueState(Generic[T]):
                 self._make_ready(_entry(wait.item, wait.priority, due))
             else:
                 self._add_rerun(running, wait.priority, due)
-        # Now that the due items have left the heap, most of its remaining entries might be stale, which means that
-        # their items were cancelled or rescheduled.
+        # Now that the due items have left the heap, most of the remaining heap entries might be stale. An entry is
+        # stale if its item was cancelled or rescheduled.
         self._sweep_heap()
 
     # -- processing --------------------------------------------------------------------------------------------------
@@ -374,8 +374,8 @@ class QueueState(Generic[T]):
     def _choose(self, now: float) -> QueueEntry[T]:
         """Remove and return the next ready entry.
 
-        Normally this is the first entry of the highest priority. To prevent starvation, it is sometimes the oldest
-        ready entry instead (see `AGEING_INTERVAL`).
+        Normally this is the first entry among those with the highest priority. To prevent starvation, this method
+        sometimes chooses the oldest ready entry instead (see `AGEING_INTERVAL`).
         """
         if self._gets - self._gets_when_aged >= AGEING_INTERVAL - 1:
             aged = self._choose_aged(now)
@@ -403,7 +403,10 @@ class QueueState(Generic[T]):
         return oldest
 
     def done(self, item: T, now: float) -> tuple[QueueEntry[T], bool]:
-        """End the processing of `item`. Return its entry, and whether it was added again meanwhile and is now ready."""
+        """End the processing of `item`, and return its entry and a flag.
+
+        The flag is True if the item was added again during processing, and is therefore ready now.
+        """
         if self._heap:
             self._promote(now)  # handle due items first, because this item might have become due while being processed
         entry = self._processing.pop(item, None)
@@ -446,7 +449,7 @@ class QueueState(Generic[T]):
         return not self._ready and not self._processing
 
     def ready_count(self) -> int:
-        """Return the number of ready items, as of the last call with a `now` argument."""
+        """Return the number of ready items. The count reflects the time that was last passed as `now`."""
         return len(self._ready)
 
     def contains(self, item: T) -> bool:

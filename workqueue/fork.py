@@ -1,9 +1,9 @@
 """Makes objects safe to use in the child process after `os.fork`.
 
-The child has only the thread that called `fork`. Locks that other threads held stay locked, and sockets are shared with
-the parent. So an object that has threads, locks or sockets registers a function that repairs the child's copy of the
-object. The registry of these functions is global, because a fork affects the whole process, and because Python cannot
-unregister a fork handler.
+The child has only the thread that called `fork`. If another thread held a lock, that lock stays locked in the child.
+The child also shares its sockets with the parent. So each object with threads, locks or sockets registers a repair
+function, which fixes the child's copy of the object. The registry of these functions is global, because a fork affects
+the whole process, and because Python cannot unregister a fork handler.
 """
 
 from __future__ import annotations

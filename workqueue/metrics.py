@@ -1,8 +1,8 @@
 """Prometheus metrics of work queues, under the names that client-go uses.
 
-A queue actively reports only durations. The counters and gauges are read from the queue's `statistics()` at each
-scrape, so they cost nothing between scrapes. `prometheus_client` is imported only when a `PrometheusQueueMetrics` is
-created.
+Durations are the only values that a queue reports as it works. The counters and gauges are read from the queue's
+`statistics()` at each scrape, so they cost nothing between scrapes. `prometheus_client` is imported only when a
+`PrometheusQueueMetrics` is created.
 """
 
 from __future__ import annotations
@@ -69,9 +69,9 @@ class PrometheusQueueMetrics:
     This object is itself a Prometheus collector, so passing it to `registry.unregister` removes all of its metrics.
 
     :param registry: the registry to use, by default a new one; also available as the attribute `registry`
-    :param labels: the names of the labels, each of which gets the queue's name as its value. controller-runtime uses
-        `name` and `controller`
-    :raises ValueError: the registry already has a metric with one of these names
+    :param labels: the names of the labels. Each label gets the queue's name as its value. For example,
+        controller-runtime uses the labels `name` and `controller`
+    :raises ValueError: the registry already has a metric with the same name as one of the metrics above
     """
 
     @checked
@@ -156,7 +156,7 @@ class _QueueDurations:
 
 
 class _Source:
-    """Weak references to all queues with the same name, and the counter totals of the queues that were freed."""
+    """Holds weak references to all queues with one name, and the counter totals of garbage-collected queues."""
 
     def __init__(self) -> None:
         self._adds = 0

@@ -61,8 +61,9 @@ class WorkQueue(QueueShell[T]):
         """Block until an item is ready, and return it. Call `done` when you have processed the item.
 
         :param timeout: seconds to wait for an item; None waits without limit, and 0 or less does not wait
-        :raises ShutDown: the queue was shut down and no item is ready. `get` does not wait for an item that was added
-            again while being processed, because the worker that calls `done` for it is expected to call `get` next
+        :raises ShutDown: the queue was shut down and no item is ready. Another worker might still be processing an item
+            that was added again. `get` does not wait for that item, because the other worker is expected to call `get`
+            after `done`
         :raises GetTimeout: no item became ready in time
         """
         self._acquire()
@@ -140,9 +141,9 @@ class WorkQueue(QueueShell[T]):
             self._clock.wait(self._available, None if until == math.inf else until - now)
         finally:
             # A thread can also be woken by its timeout or by the clock, so we cannot tell whether this thread was
-            # notified. We therefore count the first thread that runs as the notified one. This is safe, because at
-            # least `_woken` other threads are still about to run, and each of them wakes another thread if more items
-            # are ready.
+            # notified. We therefore count whichever thread runs first as a notified thread. A wrong guess does no harm:
+            # at least `_woken` other threads are still about to run, and each of them wakes another thread if more
+            # items are ready.
             if self._woken:
                 self._woken -= 1
             else:

@@ -4,9 +4,9 @@ The limiters follow client-go's rate limiters, except that their delays cannot o
 `when(item)` counts a failure and returns the seconds until the item may run again. `forget(item)` resets the count. All
 limiters in this module are thread-safe.
 
-To bound its memory, a limiter that counts failures per item forgets *idle* items. An item is idle if it has not failed
-for a period of twice the limiter's longest delay. However, the limiter keeps an idle item that is still queued or being
-processed. A `WorkQueue` tells its limiter which items those are through the `UsageAware` protocol.
+To bound its memory, a limiter that counts failures per item forgets *idle* items. An item is idle if the time since its
+last failure exceeds twice the limiter's longest delay. However, the limiter keeps an idle item that is still queued or
+being processed. The limiter asks the `WorkQueue` about such items through the `UsageAware` protocol.
 """
 
 from __future__ import annotations
@@ -61,10 +61,10 @@ class RateLimiter(Protocol[T_contra]):
 
 @runtime_checkable
 class UsageAware(Protocol):
-    """A rate limiter that forgets items that have not failed for a long time, unless a queue still uses them."""
+    """A rate limiter that forgets an item some time after its last failure, unless a queue still uses the item."""
 
     def watch_usage(self, in_use: Callable[[object], bool]) -> None:
-        """Register `in_use`, which the limiter must call before it forgets an item that has not failed for a long time.
+        """Register `in_use`. The limiter must call this function before it drops an item's old failure count.
 
         Each queue that uses the limiter calls this method once. `in_use` is a bound method of the queue, so keep only a
         weak reference to it. Otherwise the queue lives as long as the limiter.
@@ -92,8 +92,8 @@ class _Failures(Generic[T]):
         with self._lock:
             count = self._items.pop(item, (0, now))[0]
             self._items[item] = (count + 1, now)
-        # Each call adds at most one item, but removes up to two items that have not failed for a long time. So such
-        # items cannot pile up.
+        # Each call adds at most one item, but removes up to two items whose last failure was long ago. So old items
+        # cannot pile up.
         self._drop_idle(now)
         self._drop_idle(now)
         return count
@@ -120,7 +120,7 @@ class _Failures(Generic[T]):
             if now - self._items[oldest][1] <= self._idle_after:
                 return
             users = list(self._users)
-        # Ask the queues whether they still use the item. Do not hold our lock, because each queue acquires its own.
+        # Ask the queues whether they still use the item. Do not hold our lock, because each queue takes its own lock.
         used = any(in_use(oldest) for user in users if (in_use := user()) is not None)
         with self._lock:
             count, last_used = self._items.get(oldest, (0, now))

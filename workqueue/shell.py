@@ -71,8 +71,8 @@ class QueueShell(ABC, Generic[T]):
     def add(self, item: T, *, priority: int | None = None) -> None:
         """Add `item` to the queue, unless it is queued already. Never blocks.
 
-        An item that is waiting for a delay becomes ready now. An item that a worker is processing becomes ready again
-        after `done`. After shutdown, the item is dropped and counted in `Statistics.dropped`.
+        If the item is waiting for its delay to end, it becomes ready now. If a worker is processing the item, it
+        becomes ready again after `done`. After shutdown, the item is dropped and counted in `Statistics.dropped`.
 
         An item that is already queued keeps the higher of its old and its new priority. If its priority rises, the item
         moves behind the other items that have the new priority.
@@ -190,10 +190,10 @@ class QueueShell(ABC, Generic[T]):
         self._wake_getters()
 
     def _wake_next_getter(self, woken: int = 0) -> None:
-        """Wake another waiting call of `get` when one call returns, if there is something for the other call to do.
+        """Wake the next waiting `get` call if there is work for it. This method runs when a `get` call returns.
 
-        Another call is needed if more items are ready, or if no call is set to wake up when the next delayed item is
-        due.
+        There is work if more items are ready. There is also work if an item is delayed and no waiting call has set its
+        timeout for that item.
 
         :param woken: the number of waiting calls that have been woken already, each of which will take one ready item
         """
@@ -208,7 +208,7 @@ class QueueShell(ABC, Generic[T]):
 
     @abstractmethod
     def _init_waiting(self) -> None:
-        """Create the conditions or lists on which calls wait."""
+        """Create the condition variables or lists that keep track of the waiting calls."""
 
     @abstractmethod
     def _wake_getter(self) -> None:

@@ -72,7 +72,7 @@ class Backoff:
         """Record that requests succeeded for `seconds`, and reset the backoff if that is longer than the last wait.
 
         A shorter period of success does not reset the backoff. This matters if every connection succeeds at first but
-        fails after a few seconds: the waits then keep growing until they are longer than a connection lasts.
+        fails after a few seconds: the waits then keep growing until a wait exceeds the lifetime of a connection.
         """
         if seconds > self._last_wait:
             self._step = 0

@@ -1,9 +1,9 @@
 """`DeltaFIFO`: the queue between reflectors and the cache, with the pending changes of each object.
 
 Reflectors add changes (*deltas*) and one thread removes them. Both sides work in batches, under the same lock. The
-queue has one entry per object key, which holds the deltas of that object in order. So the queue never holds more keys
-than the cache and the server have together. `replace` atomically queues the deltas that make the cache match a list,
-starting with the deletions of the objects that are missing from the list (*tombstones*).
+queue has one entry per object key, and each entry holds the deltas of its object in order. So the queue never holds
+more keys than the cache and the server have together. `replace` atomically queues the deltas that make the cache match
+a list. It first queues a deletion (a *tombstone*) for each object that is missing from the list.
 """
 
 from __future__ import annotations
@@ -86,8 +86,8 @@ class DeltaFIFO:
     At most about a thousand deltas per key are kept: beyond that, intermediate changes of an object are dropped. After
     `close`, queued entries can still be removed, and writes are still accepted.
 
-    :param known: the store that the consumer of the queue updates. The deletion of an object that is neither in this
-        store nor queued is ignored. `replace` compares the listed objects with this store to find deleted objects.
+    :param known: the store that the consumer of the queue updates. The queue ignores a deletion if the object is
+        neither queued nor in this store. `replace` compares the listed objects with this store to find deleted objects.
     :param transform: applied once to every incoming object, but not to tombstones or SYNC deltas. If the transform
         raises, `add`, `update`, `delete` and `extend` propagate the exception and leave the queue unchanged. `replace`
         does not propagate the exception, and keeps the previous state of the affected object.
@@ -121,12 +121,12 @@ class DeltaFIFO:
         self._queue: deque[ObjectKey] = deque()
         self._unlisted: set[str] = set(namespaces) or {""}
         self._by_namespace = bool(namespaces)
-        self._initial = 0  # how many keys must still be popped until all objects of the first `replace` are processed
+        self._initial = 0  # the number of keys to pop before all objects of the first `replace` have been processed
         self._processing = False
         self._interrupted = False
         self._closed = False
         self.overflows = 0
-        """How often a key had more than 1000 deltas queued, in which case intermediate changes might be dropped."""
+        """How often a key had more than 1000 queued deltas. The queue may then have dropped intermediate changes."""
 
     # ---- writing
 
@@ -261,8 +261,8 @@ class DeltaFIFO:
     ) -> int:
         """Like `pop`, but pass up to `limit` entries to one call of `process`. Return the number of entries.
 
-        An entry holds the deltas of one object. The call waits only until one entry is available. A batch that contains
-        the last object of the first list (see `replace`) ends with that object.
+        An entry holds the deltas of one object. The call waits only until one entry is available. A batch never mixes
+        the objects of the first list (see `replace`) with the entries that follow that list.
 
         :param process: called as ``process(entries, is_initial)``
         :param limit: the maximum number of entries
@@ -385,7 +385,7 @@ class DeltaFIFO:
         return self._known.get(key) if self._known is not None else None
 
     def _wait(self, timeout: float | None) -> None:
-        # While the `process` callback runs, its thread holds the lock. So if the flag is set, the caller is `process`.
+        # The `process` callback runs with the lock held. So if `_processing` is set here, that callback called `pop`.
         if self._processing:
             raise RuntimeError("process must not pop from its own queue")
         deadline = None if timeout is None else self._clock.now() + timeout
@@ -402,12 +402,12 @@ class DeltaFIFO:
         items, queue = self._items, self._queue
         taken = [items.pop(queue.popleft()) for _ in range(min(limit, len(queue)))]
         if not items:
-            items.clear()  # an emptied dict keeps its peak size, which a first list makes large; `clear` frees it
+            items.clear()  # a dict that once held a large list of objects keeps its memory until `clear` is called
         return [(queued,) if isinstance(queued, Delta) else tuple(queued) for queued in taken]
 
 
 def _shorten(deltas: list[Delta]) -> None:
-    """Shorten the deltas of a key that has too many, by dropping the changes that the last delta supersedes.
+    """Shorten an overlong list of deltas for one key by dropping the changes that the last delta supersedes.
 
     If an object was both created and deleted while its deltas were queued, shortening leaves only its deletion. If that
     deletion directly follows the deletion of an earlier object with the same key, it is redundant and is dropped too.

@@ -86,8 +86,8 @@ class SharedInformerFactory:
         namespaces
     :param label_selector: the default label selector for informers, such as ``"app=web"``
     :param field_selector: the default field selector for informers, such as ``"spec.nodeName=edge-1"``
-    :param resync: seconds after which handlers receive every object again, unless they set their own period; 0 for
-        never
+    :param resync: the resync period in seconds, after which handlers receive every object again; 0 for never. A handler
+        can set its own period.
     :param metrics: exports the status of the informers; for example, an `informers.metrics.PrometheusInformerMetrics`
     :param reflector_config: page size, watch timeouts and backoff
     :param clock: the clock for resync periods and waits; for tests
@@ -231,10 +231,10 @@ class SharedInformerFactory:
                 informer.catch_up()
 
     def confirm(self) -> bool:
-        """Check that the caches of all informers are up to date, and return whether that was confirmed for every cache.
+        """Check that the caches of all informers are up to date. Return True if every check succeeded.
 
-        This method calls `SharedInformer.confirm` on each informer, which blocks. It calls `SharedInformer.catch_up` on
-        each informer that could not be confirmed, and on each informer that is created later.
+        This method blocks while it calls `SharedInformer.confirm` on each informer. If that call returns False, the
+        factory calls `SharedInformer.catch_up` on the informer. Informers that are created later also get a `catch_up`.
 
         :raises InformerStopped: the factory was stopped
         """

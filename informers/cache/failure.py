@@ -1,8 +1,9 @@
 """`classify`: maps the errors of list and watch requests to the kinds of failure that a reflector distinguishes.
 
-API servers of different versions report the same problem in different ways. A resourceVersion that is too old causes a
-410 whose reason is either Expired or Gone. A resourceVersion that is too new is reported as a cause, as a reason, or
-only as a phrase in the message. This module is the only place that handles these variants. It does no I/O.
+API servers of different versions report the same problem in different ways. If a resourceVersion is too old, the server
+answers 410 with the reason Expired or Gone. If a resourceVersion is too new, the server says so in the `causes` of the
+error, in its `reason`, or only in its message. This module is the only place that handles these variants. It does no
+I/O.
 """
 
 from __future__ import annotations
@@ -82,8 +83,8 @@ class Failure:
 
 _TOO_LARGE_CAUSE = "ResourceVersionTooLarge"
 _TOO_LARGE_PHRASE = "Too large resource version"
-# An API server whose etcd is older than 3.4.31 or 3.5.13 cannot stream a list through a watch (WatchList). It accepts
-# the request, and then sends a 500 error that contains this phrase.
+# An API server cannot stream a list through a watch (WatchList) if its etcd is older than 3.4.31 or 3.5.13. Such a
+# server accepts the request, and then sends a 500 error that contains this phrase.
 _OLD_ETCD_PHRASE = "RequestWatchProgress is disabled"
 
 

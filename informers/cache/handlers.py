@@ -27,13 +27,14 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 OTHER_HANDLERS_TIMEOUT = 1.0
-"""The maximum number of seconds that a handler waits for other handlers when it stops the informer or removes them.
+"""The maximum wait, in seconds, for other handlers to finish when a handler stops the informer or removes a handler.
 
 Without a limit, two handlers that wait for each other would deadlock.
 """
 
-# The maximum number of events that a handler thread takes from its queue at once. Events are merged only while they are
-# in the queue, so the thread takes fewer events if the handler asked for early merging with a low `max_pending`.
+# The maximum number of events that a handler thread takes from its queue at once. Events can be merged only while they
+# are in the queue. So if the handler has a low `max_pending`, which asks for early merging, the thread takes fewer
+# events.
 _CHUNK = 64
 
 
@@ -346,8 +347,8 @@ class Delivery:
                     return
                 events = self._pending.take(self._chunk)
                 self._in_flight = len(events)
-                # `on_gap` tells the handler that it may have missed changes. Call it only once, when no more events are
-                # waiting, instead of every time that events are merged.
+                # `on_gap` tells the handler that it may have missed changes. The queue may merge events often while
+                # the handler is behind, so call `on_gap` only once, when the queue is empty.
                 if reports_gap := self._has_gap and not self._pending:
                     self._has_gap = False
             for event in events:

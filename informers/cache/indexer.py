@@ -2,8 +2,8 @@
 
 The store is like client-go's thread-safe store, with two differences. First, an index function that raises never leaves
 the store partially changed. Either the exception is propagated before anything changes, or it is reported to a callback
-and the object is left out of that index. Second, each index remembers the values of every object, so an index function
-that later returns different values for the same object cannot leave stale entries.
+and the object is left out of that index. Second, each index remembers the index values of every object. So no stale
+entries remain even if an index function later returns different values for the same object.
 """
 
 from __future__ import annotations
@@ -101,7 +101,7 @@ class _Index:
         for value in set(before).difference(values) if before else ():
             del entries[value][key]
             if not entries[value]:
-                del entries[value]  # keeping an empty entry for every value ever seen would leak memory
+                del entries[value]  # otherwise every index value that ever occurred would leave an empty entry behind
         for value in values:
             entries[value][key] = None
 
@@ -158,7 +158,7 @@ class Indexer:
 
     @property
     def resource_version(self) -> str:
-        """The resourceVersion of the last object written, or of the list passed to `replace`."""
+        """The resourceVersion of the object that was written last, or of the list that was passed to `replace`."""
         return self._version
 
     # ---- writing
@@ -372,8 +372,8 @@ def field_index(path: str | Sequence[str]) -> IndexFunction:
 
     The returned function is several times faster than a function that reads ``obj["spec"]``, which decodes the whole
     spec. If the field holds a list of strings, the object is indexed under each string. If the field is missing or
-    null, the object is left out of the index. Any other value raises MalformedObjectError, which an informer counts and
-    reports.
+    null, the object is left out of the index. If the field has any other value, the function raises
+    MalformedObjectError. An informer counts and reports that error.
 
     >>> pod = Object.from_dict({"metadata": {"name": "a"}, "spec": {"nodeName": "edge-1"}})
     >>> field_index("spec.nodeName")(pod)

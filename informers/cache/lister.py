@@ -122,7 +122,7 @@ class Lister(Generic[ModelT]):
         return self._indexer.index_names()
 
     def index_values(self, name: str) -> Strings:
-        """Return the values under which an index has at least one object.
+        """Return all index values under which at least one object is indexed.
 
         :param name: the name of the index
         :raises UnknownIndex: there is no such index
@@ -140,8 +140,8 @@ class Lister(Generic[ModelT]):
     def _find(self, key: ObjectKey) -> Object | None:
         self._before_read(key.namespace)
         obj = self._indexer.get(key)
-        # A key never matches if it has a namespace for a cluster-scoped kind, or none for a namespaced kind. Raise an
-        # error for such a key, because a controller would conclude from None that the object has been deleted.
+        # A key never matches if it has a namespace although the kind is cluster-scoped, or lacks one although the kind
+        # is namespaced. Raise an error for such a key, because a controller would take None to mean "deleted".
         if obj is None and (namespaced := self._is_namespaced()) is not None:
             check_scope(key, "the object", namespaced=namespaced)
         return obj

@@ -1,7 +1,7 @@
 """`apply_deltas`: turns deltas into changes of the cache and events for handlers. No I/O.
 
 If an object was deleted and re-created without the watch noticing, handlers get two events: a delete and an add. Deltas
-that are older than the cached object are dropped. Items of a new list that have not changed cause no event.
+that are older than the cached object are dropped. After a relist, unchanged objects cause no event.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ def apply_deltas(
     Returns the object to cache (None if it was deleted), and the number of deltas that were dropped because they were
     not newer than the cached object ("time travel").
 
-    `is_initial` is True while the informer's first list is being processed. It gives the reason INITIAL only to the
-    objects from that list, and not to changes that were received on the watch in the meantime.
+    `is_initial` is True while the informer's first list is being processed. The events for the objects of that list
+    then get `Reason.INITIAL`. Changes that arrived on the watch in the meantime do not get that reason.
     """
     dropped, events_before = 0, len(events)
     for delta in deltas:

@@ -2,7 +2,7 @@
 
 `reflector_core` decides what to request next, and this module sends the requests. A reflector has two threads. The
 *request thread* sends the requests and reads the watch. The *keeper thread* runs resyncs, and closes a watch that has
-been silent for too long. Both threads end when the reflector is stopped, which closes the watch to unblock a read.
+been silent for too long. Stopping the reflector ends both threads, and closes the watch so that a blocked read returns.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 _INITIAL_EVENTS_END = "k8s.io/initial-events-end"
-# How many seconds `catch_up` waits for a new watch to deliver the missing changes before it lists all objects instead.
+# `catch_up` waits this many seconds for a new watch to deliver the missing changes. After that, it lists all objects.
 _REPLAY_SECONDS = 0.25
 
 
@@ -140,9 +140,9 @@ class Reflector:
     def step(self) -> None:
         """Pass the changes that the source currently has to the sink, on the calling thread.
 
-        Simulations call this method instead of `start`. When a watch of the source has no events, its `read_batch` must
-        return an empty list instead of blocking. A watch must not end, except by raising `ExpiredError`, after which
-        the reflector lists again immediately.
+        Simulations call this method instead of `start`. The watches of the source must then follow two rules. First,
+        `read_batch` must return an empty list instead of blocking when there are no events. Second, a watch may end
+        only by raising `ExpiredError`, which makes the reflector list again immediately.
         """
         while self._stream is None:
             match self._core.next(self._clock.now()):
@@ -243,9 +243,10 @@ class Reflector:
 
     @property
     def listed_as_of(self) -> float:
-        """The `time.monotonic` time of the last request for the server's latest state that the sink reflects.
+        """The `time.monotonic` time at which the reflector requested the last consistent list that the sink reflects.
 
-        Such a request is a list without a resourceVersion (a consistent list). The value is -inf before the first one.
+        A consistent list is requested without a resourceVersion, and returns the server's latest state. The value is
+        -inf before the first such list.
         """
         return self._listed_as_of
 
@@ -484,7 +485,8 @@ class Reflector:
     def _read(self, stream: WatchStream) -> bool:
         """Read events until the watch ends.
 
-        Return False if the watch began with a list of all objects, and that list was outdated or the sink rejected it.
+        Return False if the watch began with a list of all objects and that list was unusable. The list is unusable if
+        it is outdated or if the sink rejects it.
         """
         extend: Callable[[Sequence[Delta]], None] | None = getattr(self._sink, "extend", None)
         while not self._stopped and (events := stream.read_batch()):
@@ -501,7 +503,7 @@ class Reflector:
     def _events(
         self, events: Sequence[WatchEvent], stream: WatchStream, extend: Callable[[Sequence[Delta]], None]
     ) -> bool:
-        """Handle events like `_event`, but pass consecutive changes to the sink in one batch where that is possible."""
+        """Handle the events as `_event` does, but pass consecutive changes to the sink in one batch where possible."""
         for part in runs(events, lambda: self._core.is_plain):
             if isinstance(part, WatchEvent):
                 if not self._event(part, stream):
@@ -559,7 +561,7 @@ class Reflector:
         now = self._clock.now()
         ends = kind == "BOOKMARK" and obj.annotations.get(_INITIAL_EVENTS_END) == "true"
         verdict = self._core.on_event(now, kind, obj.resource_version, initial_events_end=ends)
-        # A bookmark can shorten the time for which the watch may be silent. Wake up the thread that enforces the limit.
+        # After a bookmark, the watch may get a shorter idle timeout. Wake up the thread that enforces that timeout.
         if kind == "BOOKMARK":
             with self._condition:
                 self._condition.notify_all()

@@ -50,8 +50,8 @@ class ReflectorConfig:
     # Times in seconds, which only our own tests change.
     _watch_timeout: tuple[float, float] = (300.0, 600.0)  # each watch requests a random timeout from this range
     _watch_grace: float = 30.0  # how long a watch may outlast its requested timeout before the reflector closes it
-    # Once a watch has received a bookmark, the reflector closes the watch if it stays silent for too long. The limit is
-    # this value, or three times the longest pause between the watch's events so far, whichever is longer.
+    # A watch that has received a bookmark has an idle timeout: the reflector closes the watch if no event arrives in
+    # time. The timeout is this value or three times the longest pause between events so far, whichever is longer.
     _min_silence: float = 180.0
     _initial_silence: float = 30.0  # the longest pause between two objects of a list that is streamed through a watch
     _initial_total: float = 300.0  # the longest total duration of a list that is streamed through a watch
@@ -143,26 +143,28 @@ class ReflectorCore:
         self._requested: Step | None = None
         # Listing
         self._continue: str | None = None
-        # The resourceVersion of the first page. The watch starts from it, so as not to miss changes made between pages.
+        # The resourceVersion of the list's first page. The watch starts from this version, so that it also delivers the
+        # changes that were made while the later pages were fetched.
         self._first_page = ""
         self._unavailable = False  # the server cannot serve the last version: list without a resourceVersion
         self._unpaged = False  # a continue token expired or was repeated: request the list without paging
         self._list_once = False  # streaming the list through a watch failed: use a normal list for the next attempt
         self._missing = False  # the server reported that the kind does not exist, and no list has succeeded since
-        self._cut_short = 0  # how many lists in a row were streamed through a watch and ended before they were complete
+        self._cut_short = 0  # the number of consecutive streamed lists that ended before they were complete
         self._snapshot_at: float | None = None
         self._listed_version = ""  # the resourceVersion of the last complete list
         self._just_listed = False
         # The open stream
         self._collecting = False
-        # A watch from version "" or "0" starts with synthetic ADDED events for the existing objects. Their versions are
-        # not in order, so a watch cannot be resumed from them. This flag is True until those events have ended.
+        # If a watch starts from version "" or "0", the server first sends a synthetic ADDED event for each existing
+        # object. The versions of these events are not in order, so a watch cannot be resumed from them. This flag is
+        # True until the synthetic events have ended.
         self._synthetic = False
         self._received = 0
         self._opened_version = ""
         self._short_watches = 0
         self._last_activity = 0.0
-        self._current_at: float | None = None  # while listing again: the value that `current_at` had before the list
+        self._current_at: float | None = None  # during a relist, this keeps the previous value of `current_at`
         self._last_initial = 0.0
         self._longest_gap = 0.0
         self._bookmarked = False
@@ -194,8 +196,8 @@ class ReflectorCore:
         else:
             self.phase = Phase.LISTING
             version = self._snapshot_version()
-            # Only lists without a resourceVersion are paged. The server can answer any other list from its cache, and
-            # would then either ignore a limit or bypass the cache because of the limit.
+            # Request pages only if the list has no resourceVersion. The server can answer any other list from its
+            # cache. For such a list, the server would either ignore the page size or stop using the cache.
             paged = version == _CONSISTENT and self._config.page_size > 0 and not self._unpaged
             self._requested = RequestList(
                 resource_version=version if self._continue is None else "",
@@ -245,7 +247,7 @@ class ReflectorCore:
 
     def _is_stale(self, requested: RequestList | RequestWatch, version: str) -> bool:
         if not version and self._listed_version:
-            return True  # earlier lists had a version, so a response without one did not come from the same API server
+            return True  # earlier lists had a resourceVersion, so a list without one is not from the same API server
         return requested.resource_version != _CONSISTENT and is_older(version, self.version)
 
     def _complete(self, now: float, version: str) -> None:
@@ -334,8 +336,8 @@ class ReflectorCore:
     def is_plain(self) -> bool:
         """Whether changes can be reported in batches with `on_changes`.
 
-        This is False while the watch might still send the synthetic ADDED events with which a watch from version "" or
-        "0" reports the existing objects.
+        A watch that starts from version "" or "0" first reports the existing objects as synthetic ADDED events. The
+        value is False while such events might still arrive.
         """
         return not self._synthetic
 
@@ -375,7 +377,7 @@ class ReflectorCore:
         return Reaction.SNAPSHOT
 
     def deadline(self) -> float | None:
-        """Return the time at which the current watch times out if it stays silent. Return None if no watch is open.
+        """Return the time at which the current watch times out unless an event arrives, or None if no watch is open.
 
         May be called from another thread. At worst, a race causes one unnecessary reconnect.
         """
@@ -419,8 +421,8 @@ class ReflectorCore:
         if not self._received:
             self._relist(now, failure or Failure(FailureKind.SHORT, "the watch ended immediately without any event"))
             return
-        # The watch ended quickly, but it delivered events, so the version is valid and no new list is needed. Back off
-        # if the version did not advance or this keeps happening, to avoid reconnecting in a tight loop.
+        # The watch ended quickly, but it delivered events, so the version is valid and no new list is needed. To avoid
+        # reconnecting in a tight loop, back off if the version did not advance or if watches keep ending quickly.
         self._short_watches += 1
         if self.version == self._opened_version or self._short_watches > 3:
             self._pause(now, failure or Failure(FailureKind.SHORT, "the watch ended almost immediately"))
@@ -492,7 +494,7 @@ class ReflectorCore:
         self._collecting = False
 
     def on_sink_error(self, now: float, error: BaseException) -> None:
-        """Report that the sink (the store being filled) raised for a valid response. A wait and a new list follow."""
+        """Report that the sink raised an exception for a valid response. The next steps are a wait and a new list."""
         self.opened_at = None
         self._collecting = False
         self._relist(now, Failure(FailureKind.OTHER, describe_exception(error)))
@@ -508,8 +510,8 @@ class ReflectorCore:
             self._pause_for(now, failure, failure.retry_after or 0.0)
         else:
             if not kind.is_transient:
-                # Restart the list from its first page. Only after a transient failure is the continue token known to be
-                # valid, so that the same page can be retried.
+                # Restart the list from its first page, because the continue token might be invalid. A page is retried
+                # with the same token only after a transient failure.
                 self._continue = None
             self._pause(now, failure)
 
@@ -530,7 +532,7 @@ class ReflectorCore:
             self._initial_cut(now, True, failure)
         else:
             self._pause(now, failure)
-            # A proxy might break lists that are streamed through a watch while it lets normal lists pass. So after two
+            # A proxy might let normal lists pass but break the lists that are streamed through a watch. So after two
             # failures, try a normal list.
             may_be_the_stream = kind in (FailureKind.CONNECTION, FailureKind.UNAVAILABLE, FailureKind.OTHER)
             self._list_once = may_be_the_stream and self._backoff.failures % 3 == 2
@@ -539,8 +541,8 @@ class ReflectorCore:
         kind = failure.kind
         if established:
             # A non-transient failure leads to a new list, which is expensive and must not be repeated in quick
-            # succession. So after such a failure, the backoff is reset only if the watch lasted longer than the last
-            # wait plus the backoff's cap.
+            # succession. So after such a failure, the backoff is reset only if the watch lasted a long time: longer
+            # than the sum of the previous backoff delay and the maximum delay (`backoff.cap`).
             lasted = self._watch_duration(now)
             self._backoff.record_success(lasted if kind.is_transient else lasted - self._config.backoff.cap)
         if kind is FailureKind.EXPIRED:
@@ -570,9 +572,10 @@ class ReflectorCore:
             self._pause(now, failure)
 
     def _pause(self, now: float, failure: Failure | None, *, cap: float | None = None) -> None:
-        # While a CRD is missing, the server answers 404, and the backoff has a low cap. After the CRD is installed, the
-        # server answers 503 until the CRD is established. Keep the low cap for those 503s. With the normal cap, the
-        # many failures counted for the 404s would cause a long wait just before the kind becomes available.
+        # While a CRD is missing, the server answers 404, and the maximum backoff delay is kept low. After the CRD is
+        # installed, the server answers 503 until the CRD is established. Keep the low maximum for those 503s too. The
+        # 404s have already counted as many failures, so the normal maximum would cause a long wait just before the kind
+        # becomes available.
         self._missing |= failure is not None and failure.kind is FailureKind.NOT_FOUND
         if failure is not None and self._missing and failure.kind in (FailureKind.NOT_FOUND, FailureKind.UNAVAILABLE):
             cap = self._config._not_found_cap

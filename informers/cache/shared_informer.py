@@ -2,8 +2,8 @@
 
 Changes flow from the Reflector through the DeltaFIFO and the Indexer to the handlers. The reflector's threads fill the
 queue. The *processing thread* reads the queue in batches, updates the cache, and then passes the events to the thread
-of each handler. When a handler is added later, all cached objects are queued for it first. This happens under the lock
-that is also held while a batch is applied, so the handler misses no change.
+of each handler. When a handler is added later, all cached objects are queued for it first. No batch can be applied in
+the meantime, because both steps take the same lock. So the new handler misses no change.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ _log.addFilter(redact_record)
 _MIN_RESYNC = 1.0
 
 on_unsynced_read: ContextVar[Callable[[SharedInformer], None] | None] = ContextVar("on_unsynced_read", default=None)
-"""A callback that is called before a lister reads a cache that has not synced or has not completed a `catch_up`.
+"""A callback that a lister calls before it reads a cache, if that cache has not synced or is still catching up.
 
 Set this variable in code that must not mistake an incomplete cache for the state of the cluster.
 """
@@ -88,8 +88,8 @@ class SharedInformer:
         cache.
     :param cluster_source: returns a `ListWatch` for the whole cluster. If the kind turns out to be cluster-scoped, the
         informer uses that `ListWatch` instead of the per-namespace sources.
-    :param resync: seconds after which handlers receive every object again, unless they set their own period; 0 for
-        never
+    :param resync: the resync period in seconds, after which handlers receive every object again; 0 for never. A handler
+        can set its own period.
     :param indexers: index functions by name. The index "namespace" always exists. Index functions run while the cache
         is locked, so they must be fast.
     :param transform: applied to each object before it is cached; must be fast and must not change the key
@@ -158,8 +158,8 @@ class SharedInformer:
         self._synced_namespaces: set[str | None] = set()
         self._behind: frozenset[str | None] = frozenset()  # the namespaces for which `catch_up` has not completed yet
         self._behind_since = -math.inf
-        # Each reflector's `listed_as_of` and the queue's `overflows`, as they were when the handlers were last told
-        # that they may have missed changes.
+        # A snapshot of each reflector's `listed_as_of` and of the queue's `overflows`. If any of these values changes,
+        # `_check_gaps` tells the handlers that they may have missed changes, and takes a new snapshot.
         self._last_gap: object = ({}, 0)
         self.lister = Lister(self._indexer, self._before_read, self._is_namespaced)
         # This lock is held while a batch of changes is applied and queued for the handlers, and while a handler is
@@ -407,7 +407,7 @@ class SharedInformer:
         """
         for namespace, reflector in self._reflectors.items():
             if (failure := reflector.failure) is not None and failure.kind.is_permanent:
-                continue  # `catch_up` could not fix a permanent failure, such as a kind that is not served
+                continue  # `catch_up` would not help with a permanent failure, such as a kind that is not served
             if not (self.is_current(namespace) and self._confirm_source(reflector, self._sinks[namespace])):
                 return False
         return True
@@ -480,10 +480,10 @@ class SharedInformer:
         is logged every ten seconds.
 
         :param timeout: seconds to wait in total; None for no limit
-        :param fail_fast: give up on an error that someone has to fix: a 401, a 403, an unknown kind, or a namespace
-            that was given for a cluster-scoped kind
+        :param fail_fast: stop waiting if an error occurs that someone has to fix: a 401, a 403, an unknown kind, or a
+            namespace that was given for a cluster-scoped kind
         :raises SyncTimeout: the time ran out; the message includes the current error and how long it has lasted
-        :raises SyncError: the informer was stopped, or `fail_fast` is set and an error that it covers occurred
+        :raises SyncError: the informer was stopped, or `fail_fast` is set and one of the errors listed above occurred
         """
         deadline = Deadline(timeout, self._clock)
 
@@ -509,7 +509,7 @@ class SharedInformer:
 
     @checked
     def wait_for(self, obj: ObjectLike, timeout: float | None = None) -> None:
-        """Wait until the cache reflects a write that returned `obj` (read your writes).
+        """Wait until the cache reflects your own write. `obj` is the object that the write returned.
 
         The wait ends when the cache has the object with the same uid, at the version of `obj` or a newer version. But
         the object might never appear, because it was deleted again or does not match the informer's selectors. So the
@@ -532,8 +532,8 @@ class SharedInformer:
             cached = self._indexer.get(key)
             if cached is not None and cached.uid == uid and has_reached(cached.resource_version, version):
                 return True
-            # `sink.version` is the version up to which all changes have been queued. Read it before checking the queue,
-            # so that an empty queue proves that those changes are in the cache.
+            # The reflector has queued every change up to the resourceVersion `sink.version`. Read that version before
+            # checking the queue, so that an empty queue proves that those changes are in the cache.
             passed = sink.version
             return has_reached(passed, version) and not len(self._fifo)
 
@@ -564,7 +564,7 @@ class SharedInformer:
         self._wait(gone, timeout, f"the deletion of {key}")
 
     def has_listed_since(self, moment: float, namespace: str = "") -> bool:
-        """Return whether the cache reflects a list of the server's latest state that was requested after `moment`.
+        """Return whether the informer requested the server's latest state after `moment`, and has cached the result.
 
         If so, there is no point in waiting for a write that was made before `moment`. Either the cache already reflects
         the write, or the server has lost the write because etcd was restored from a backup.
@@ -736,7 +736,8 @@ class SharedInformer:
     def _check_gaps(self) -> None:
         """Tell the handlers that they may have missed changes, if a new list was applied or the queue dropped deltas.
 
-        Also record that `catch_up` has completed for each namespace whose list was requested after the `catch_up` call.
+        Also mark `catch_up` as complete for a namespace if the namespace's list was requested after `catch_up` was
+        called.
         """
         reflectors = self._reflectors.items()
         listed = {namespace: each.listed_as_of for namespace, each in reflectors if each.listed_as_of > -math.inf}

@@ -78,7 +78,7 @@ def runs(events: Iterable[WatchEvent], plain: Callable[[], bool]) -> Iterator[li
 
 
 class QueueSink:
-    """Adds the objects of one reflector to an informer's queue, and remembers up to which version changes are queued.
+    """Adds the objects of one reflector to an informer's queue, and tracks the resourceVersion that it has reached.
 
     Pass `namespace` if the queue is fed by several reflectors, one per namespace. The sink then raises ValueError for
     an object from any other namespace.

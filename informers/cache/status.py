@@ -127,7 +127,7 @@ class ReflectorCounters:
         return self.counts["unreadable"] + stream.unreadable, stream.last_unreadable or self.last_unreadable
 
     def record_stream(self, stream: WatchStream) -> None:
-        """Add the events that could not be decoded on a finished watch to the reflector's totals."""
+        """Add a finished watch's count of undecodable events to the reflector's totals."""
         self.counts["unreadable"], self.last_unreadable = self.unreadable_with(stream)
 
     def record_sink_error(self, what: str, error: Exception) -> None:

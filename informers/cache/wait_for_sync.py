@@ -18,7 +18,7 @@ LOG_INTERVAL = 10.0
 
 
 class Syncing(Protocol):
-    """Anything whose sync can be waited for, such as an informer or the `Registration` of a handler."""
+    """Something that syncs and can be waited for, such as an informer or the `Registration` of a handler."""
 
     name: str
 

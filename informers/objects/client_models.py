@@ -1,4 +1,4 @@
-"""Finds the kind that a model class of the official Kubernetes client stands for, and creates model instances.
+"""Maps the model classes of the official Kubernetes client to their kinds, and creates instances of these classes.
 
 Since release 37 of the official client, its models are pydantic classes. In earlier releases, they are generated
 classes with an `openapi_types` table.
@@ -69,11 +69,11 @@ def official_kind(name: str) -> tuple[str, str] | None:
 
 def model_builder(cls: type[S]) -> Callable[[dict[str, Any]], S] | None:
     """Return a function that creates an instance of `cls` from plain data, or None if `cls` is not a model class."""
-    # The official client's models are created with `from_dict`, which skips unknown fields, unlike `model_validate`.
+    # Create the official client's models with `from_dict`. Unlike `model_validate`, `from_dict` skips unknown fields.
     if hasattr(cls, "openapi_types"):
         return getattr(cls, "from_dict", lambda data: _deserialize(cls, data))
-    # Other pydantic models are validated from JSON instead of a dict. In a dict, a strict model would reject the
-    # strings that stand for times and enums.
+    # Validate other pydantic models from JSON instead of a dict. Times and enums are strings in the data, and a strict
+    # model accepts such strings only when it validates JSON.
     if validate := getattr(cls, "model_validate_json", None):
         return lambda data: validate(msgspec.json.encode(data))
     return None

@@ -56,14 +56,14 @@ class Codec:
         examples = sorted(examples, key=len)
         content = b"".join(examples[::2])[:_MOST_BYTES]
         # Half of the examples form the content of the dictionary. zstd uses the other half to gather statistics about
-        # the data that this content does not cover.
+        # the bytes that it cannot find in the dictionary.
         try:
             return cls(zstd.finalize_dict(zstd.ZstdDict(content, is_raw=True), examples[1::2], 2 * _MOST_BYTES, _LEVEL))
         except (zstd.ZstdError, ValueError):
             return None
 
     def compress(self, documents: Sequence[bytes]) -> list[bytes]:
-        """Return each JSON object compressed, or unchanged if it would not shrink or is compressed already."""
+        """Compress each JSON object. Return a document unchanged if it would not shrink or is already compressed."""
         results = []
         for json in documents:
             compressed = self._compress(json, zstd.ZstdCompressor.FLUSH_FRAME)

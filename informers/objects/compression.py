@@ -1,9 +1,8 @@
-"""`Compression`: decides when the objects that the informers of one client receive are compressed.
+"""`Compression`: decides when to compress the objects in the informers of one client.
 
-New objects are likely to be read soon by index functions, handlers and reconciles, so the newest megabyte of objects
-stays uncompressed. When a thread adds objects beyond that limit, the same thread compresses the oldest objects. As a
-result, the memory used by uncompressed objects is bounded, no matter how many informers there are or how far they lag
-behind.
+Index functions, handlers and reconciles are likely to read a new object soon, so the newest megabyte of objects stays
+uncompressed. When a thread adds objects beyond that limit, the same thread compresses the oldest objects. As a result,
+uncompressed objects take a bounded amount of memory, no matter how many informers there are or how far they lag behind.
 
 An `Object` must never refer to a `Compression`, because that would create a reference cycle. The garbage collector
 does not track `Object` instances, so it could not free the cycle.
@@ -26,8 +25,8 @@ Compress = Callable[[Sequence[Object]], None]
 # How many bytes of the newest objects stay uncompressed. With a higher limit, objects would have left the CPU caches
 # by the time they are compressed, and compressing them would take longer.
 _NEWEST = 1 << 20
-# The objects of a kind are compressed only after they add up to this many bytes. For less data, a zstd dictionary would
-# take too much memory compared with what it saves.
+# The objects of a kind are compressed only after they add up to this many bytes. With less data, the memory savings
+# would be too small to justify the memory that a zstd dictionary takes.
 _ENOUGH = 1 << 19
 _EXAMPLES = 16
 
@@ -47,7 +46,7 @@ class Compression:
         self._bytes = sum(size for _, _, size in self._newest)
 
     def for_kind(self, name: Hashable) -> Compress:
-        """Return a function to which an informer passes its new objects, so that they are compressed later.
+        """Return a function that registers an informer's new objects for later compression.
 
         Objects that are added under the same `name` share a zstd dictionary.
         """

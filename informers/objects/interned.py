@@ -10,7 +10,7 @@ _MOST = 10_000
 
 
 class StringInterner(dict[str, str]):
-    """A dict in which ``interner[text]`` returns a stored string equal to `text`, and stores `text` if there is none.
+    """A dict of shared strings. ``interner[text]`` returns the stored copy of `text`, and stores `text` if it is new.
 
     The dict is cleared when it becomes too large. Thread-safe.
     """

@@ -1,4 +1,4 @@
-"""Converts models from and to JSON. A model is a class that stands for a kind. All functions here are pure.
+"""Converts models from and to JSON. A model class is a Python class that represents a kind. All functions are pure.
 
 The supported classes are the models and resources of lightkube, the models of the official client, and any msgspec
 struct, dataclass or pydantic model that has a class attribute ``api_version``. This module recognizes them by their
@@ -52,7 +52,7 @@ OBJECT = Rule(
 ObjectLike: TypeAlias = Annotated[Mapping[str, Any] | Model, OBJECT]
 """A Kubernetes object in any form: an `Object`, an instance of a model class, or a dict."""
 
-# The server requires six fractional digits in these timestamps, but encoders omit the fraction if it is zero.
+# The server requires six fractional digits in the timestamp fields below, but encoders omit a fraction that is zero.
 _MICRO_TIMES = {
     "Event": ["eventTime", "series.lastObservedTime"],
     "Lease": ["spec.acquireTime", "spec.renewTime"],
@@ -189,7 +189,7 @@ def to_json(model: object) -> dict[str, Any]:
             fields[name] = format_micro_time(micros)
     if data.get("status") == {} and _omits_empty_status(cast(Any, type(model))):
         del data["status"]
-    # If a dataclass annotates its class attribute `api_version`, the attribute becomes a field and is encoded.
+    # A dataclass treats `api_version` as a field if the attribute has a type annotation. Remove that field again.
     data.pop("api_version", None)
     return data | {"apiVersion": data.get("apiVersion") or api_version, "kind": data.get("kind") or kind}
 
@@ -197,8 +197,8 @@ def to_json(model: object) -> dict[str, Any]:
 def _omits_empty_status(cls: type[Any]) -> bool:
     """Return whether `cls` is a struct with `omit_defaults` whose status field has a default factory.
 
-    For such a class, msgspec does not recognize the empty status from the factory as the default value, and encodes it
-    despite `omit_defaults`.
+    The factory creates an empty status. msgspec does not recognize that status as the default value, and therefore
+    encodes it despite `omit_defaults`.
     """
     return (
         issubclass(cls, msgspec.Struct)

@@ -32,8 +32,8 @@ from informers.support.arguments import expect
 
 S = TypeVar("S")
 
-# The exceptions that msgspec raises for invalid JSON, a value of the wrong type, invalid UTF-8, and JSON that is nested
-# too deeply.
+# The exceptions that msgspec raises when decoding fails. The causes are invalid JSON, a value of the wrong type,
+# invalid UTF-8, and nesting that is too deep.
 BROKEN = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
 
 _OVERHEAD = 500  # bytes that an object takes besides its JSON
@@ -70,9 +70,9 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     ``obj["spec"]`` decodes the spec and returns it as a read-only view (see `views`). Decoded fields are kept in a
     bounded cache. `to_dict` and `decode` always return new values.
 
-    An object is equal to any mapping with the same content. Objects can be hashed, pickled and copied. If a field does
-    not have the type that the API defines, the property that reads it raises a MalformedObjectError that names the
-    object.
+    An object is equal to any mapping with the same content. Objects can be hashed, pickled and copied. A property
+    raises MalformedObjectError if its field does not have the type that the Kubernetes API defines. The error message
+    names the object.
 
     >>> pod = Object.from_dict({"metadata": {"name": "a"}, "spec": {"nodeName": "edge-1"}})
     >>> draft = pod.to_dict()
@@ -99,7 +99,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         managed_fields: bool = False,
         source: ObjectSource | None = None,
     ) -> Object:
-        """Create an object from a copy of a mapping. Values that JSON lacks, such as dates, are encoded by msgspec.
+        """Create an object from a copy of a mapping. msgspec converts non-JSON values, such as dates, to JSON.
 
         :param d: a manifest with ``metadata``. It needs no name, because the server may generate one.
         :param api_version: the apiVersion to use if the manifest has none
@@ -400,7 +400,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
 
 
 def _ignores_kind(struct: Any) -> bool:
-    """Return whether a struct class can be decoded from JSON that lacks kind and apiVersion, with the same result.
+    """Return whether decoding into a struct class gives the same result with and without kind and apiVersion.
 
     This is the case if the class has no kind field, no apiVersion field and no msgspec tag field.
     """
@@ -428,7 +428,8 @@ decode_identity = msgspec.json.Decoder(_Identity).decode
 def encode_compactly(value: Any) -> bytes:
     """Encode a value as JSON that will be stored for a long time.
 
-    The bytes object that msgspec returns may occupy 1.5 times its length in memory, so an exact-size copy is returned.
+    The bytes object that msgspec returns may occupy 1.5 times its length in memory. This function therefore returns a
+    copy that has no spare capacity.
     """
     return memoryview(_encode(value)).tobytes()
 
@@ -462,7 +463,7 @@ def build(
 
 
 def share_key(obj: Object, old: Object) -> None:
-    """Save memory by making `obj` share the key instance of `old`, the object that `obj` replaces in a cache.
+    """Save memory by making `obj` reuse the key instance of `old`. Call this when `obj` replaces `old` in a cache.
 
     A dict keeps its original key instance when a value is replaced. Without sharing, the dict and `obj` would each hold
     their own copy of the key.
@@ -472,10 +473,10 @@ def share_key(obj: Object, old: Object) -> None:
 
 
 def compress(objects: Sequence[Object], codec: Codec) -> None:
-    """Compress in place each object that shrinks when compressed. Other threads may read the objects meanwhile.
+    """Compress the objects in place, unless they would not shrink. Other threads may read the objects meanwhile.
 
-    Each object is compressed with `obj.source.codec`, the codec that it shares with the other objects of its resource.
-    If that codec is not set yet, it is set to `codec`.
+    All objects of a resource share one codec, `obj.source.codec`, and are compressed with it. If a source has no codec
+    yet, the argument `codec` becomes its codec.
     """
     for source, group in groupby(objects, attrgetter("source")):
         due = [*group]

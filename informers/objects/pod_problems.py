@@ -17,7 +17,7 @@ _WAITING_ERRORS = (CRASH_LOOP, *_PULL_ERRORS, _CONFIG_ERROR, "CreateContainerErr
 def find_problem(pod: Object, *, brief: bool = False) -> tuple[str, str] | None:
     """Return (reason, message) for the problem that keeps an active pod from running, or None if none is known.
 
-    :param brief: omit those messages of the kubelet that change with each attempt or might quote environment variables
+    :param brief: omit a kubelet message if it changes with each attempt or might quote environment variables
     """
     status = pod.get("status") or {}
     for container in container_statuses(status):
@@ -56,7 +56,7 @@ def failure_message(pod: Object) -> str:
 
 
 def disruption_of(status: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the DisruptionTarget condition of a pod if its status is True, and otherwise an empty mapping."""
+    """Return a pod's DisruptionTarget condition if that condition is True, and otherwise an empty mapping."""
     for condition in status.get("conditions") or ():
         if condition.get("type") == "DisruptionTarget" and condition.get("status") == "True":
             return dict(condition)
@@ -85,8 +85,8 @@ def last_exit(container: Mapping[str, Any]) -> str:
 def _crash(pod: Object, container: Mapping[str, Any]) -> tuple[str, str] | None:
     """Return (reason, message) if a container has failed, or has exited although it should keep running.
 
-    In a crash loop, the container alternates between the states terminated and waiting. So that the message does not
-    alternate too, this function describes the terminated state as `find_problem` describes the waiting state.
+    In a crash loop, the container alternates between the states "terminated" and "waiting". The message should stay the
+    same in both states. This function therefore words the terminated state as `find_problem` words the waiting state.
     """
     ended = (container.get("state") or {}).get("terminated")
     if not ended:

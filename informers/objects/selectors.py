@@ -39,7 +39,7 @@ _EXPRESSION_OPERATORS: Mapping[str, LabelOperator] = {
 
 @contextmanager
 def _naming(argument: str) -> Iterator[None]:
-    """Prefix the message of a SelectorError that the block raises with the name of the argument."""
+    """If the block raises a SelectorError, put the name of the argument in front of the error message."""
     try:
         yield
     except SelectorError as error:
@@ -234,7 +234,7 @@ class LabelSelector:
             return False
         labels = labels or {}
         # Reject a whole `Object` that was passed instead of its labels. An `Object` is a mapping too, so its fields
-        # would be mistaken for labels, and it would match every negative selector such as "tier!=db".
+        # would be mistaken for labels. The object would then match every negative selector, such as "tier!=db".
         expect(not isinstance(labels, Object), "labels", "the labels of an object, not the object", labels)
         return all(requirement.matches(labels) for requirement in self.requirements)
 
@@ -391,7 +391,7 @@ class FieldSelector:
 
     @property
     def fields(self) -> frozenset[str]:
-        """The fields used in the conditions, so that a server can reject unsupported ones."""
+        """The field paths that the conditions use. A server can use this set to reject unsupported fields."""
         return frozenset(requirement.field for requirement in self.requirements)
 
     def exact(self, field: str) -> str | None:
@@ -432,7 +432,7 @@ def split_path(path: str) -> tuple[str, ...]:
 
 
 def field_text(obj: Mapping[str, Any], path: str) -> str:
-    """Return the field at a dotted path as text, in the form in which API servers compare it with a selector.
+    """Return the field at a dotted path as the text that an API server would compare with a field selector.
 
     A missing field becomes "", and booleans become "true" or "false".
     """

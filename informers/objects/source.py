@@ -21,12 +21,12 @@ _MAX_OBJECTS = 256
 class FieldCache:
     """Caches the decoded fields of recently read objects. Thread-safe.
 
-    Both the number of objects and the total size of their JSON are limited. An object that alone exceeds the size limit
-    is not cached.
+    The cache limits both the number of objects and the total size of their JSON. If a single object is larger than the
+    size limit, that object is not cached.
 
     The key of an entry is the `id` of the object's bytes, which are plain or compressed JSON. The entry keeps a
     reference to these bytes, so that Python cannot reuse the `id` while the entry exists. The cache evicts the oldest
-    entry, not the least recently used one. A cache hit does not have to record the use, so it needs no lock.
+    entry, not the least recently used one. A cache hit therefore changes nothing and needs no lock.
     """
 
     __slots__ = ("__weakref__", "_bytes", "_entries", "_lock", "_max_bytes")

@@ -1,4 +1,4 @@
-"""Three-way merges that restore the fields that a model has dropped, before it is written back. All functions are pure.
+"""Three-way merges that restore a model's dropped fields before the model is written back. All functions are pure.
 
 A model class may be older than the server, or may declare only a few fields. Decoding an object into such a class drops
 all other fields, which this module calls unknown fields. Writing the model back without a merge would delete them on
@@ -16,7 +16,7 @@ _LIST_KEYS = _NAMES | {"containerPort", "devicePath", "mountPath", "port"}
 
 
 def keep_unknown_fields(stored: Any, before: Any, after: Any, path: str = "") -> Any:
-    """Return `after` plus the unknown fields, which are in `stored` but not in `before` because the model dropped them.
+    """Return `after` plus the unknown fields. A field is unknown if it is in `stored` but missing from `before`.
 
     A value that is the same in `before` and `after` is taken from `stored`, so it keeps the server's formatting.
 

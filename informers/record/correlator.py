@@ -55,7 +55,7 @@ class EventRecord:
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """A request to write an event. `patch` is None for a new event; otherwise it updates the existing event `name`.
+    """A request to create an event, or to patch the existing event called `name` if `patch` is set.
 
     `body` always holds the whole event, so that the event can be created again if it no longer exists on the server.
     """

@@ -84,7 +84,7 @@ class EventBroadcaster:
     As in client-go, a repeated event increments the count of the existing event. Events that differ only in their
     message count as similar. After nine similar events within ten minutes, further similar events are combined into one
     event. A component may write a burst of 25 events per object and event type, and after that one event every five
-    minutes. A write is attempted up to 12 times. Failures are logged, and never raised.
+    minutes. The broadcaster attempts each write up to 12 times. It logs failures, and never raises them.
 
     >>> from pysedna.testing import FakeClient
     >>> client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "shop", "name": "a"}})
@@ -192,7 +192,7 @@ class EventBroadcaster:
         with suppress(queue.Empty):
             while True:
                 events.append(self._queue.get_nowait())
-        self._queue.put(None)  # the loop above may have taken the None that wakes the thread, so queue another
+        self._queue.put(None)  # None wakes the writer thread. The loop above may have removed it, so queue another
         return [event for event in events if event is not None]
 
     def _run(self) -> None:

@@ -40,7 +40,7 @@ OnRequest = Callable[[RequestTrace], None]
 _PODS = ResourceInfo("v1", "Pod", "pods", subresources=frozenset({"exec", "log"}))
 _WRONG_CONTAINER = ("is not valid for pod", "a container name must be specified")
 _MEBIBYTE = 1 << 20
-# The wrappers that `wrap_new_clients` has registered. They are meant to apply to the whole process.
+# The wrappers that `wrap_new_clients` has registered. This state is global because they apply to the whole process.
 _wrappers: list[Callable[[Backend], Backend]] = []
 
 
@@ -217,7 +217,7 @@ class Client:
     def namespace(self) -> str:
         """The namespace that kubectl would use: the namespace of the kubeconfig context or the pod, or else "default".
 
-        The client does not apply this namespace automatically. As with `ClientConfig.Namespace` in client-go, pass the
+        The client does not use this namespace automatically. As with `ClientConfig.Namespace` in client-go, pass the
         namespace explicitly to each call that needs it.
         """
         return self._backend.namespace
@@ -256,10 +256,10 @@ class Client:
     def resources(self, *, timeout: float | None = None) -> list[ResourceInfo]:
         """Return all resources that the server serves, each once, in the preferred version of its group.
 
-        If the request for an API group returns an error, which happens with aggregated API servers, the error is logged
-        and the group is skipped. The result is not cached.
+        The request for an API group can return an error, for example if an aggregated API server is down. This method
+        then logs the error and skips the group. The result is not cached.
 
-        :param timeout: the time limit for each of its requests, in seconds; by default the client's timeout
+        :param timeout: the time limit for each discovery request, in seconds; by default the client's timeout
         """
         return self._backend.resources(self._timeout if timeout is None else timeout)
 
@@ -276,7 +276,7 @@ class Client:
         default: str | None = None,
         timeout: float | None = None,
     ) -> str:
-        """Return what a container has written so far, like ``kubectl logs``. Needs `get` on ``pods/log``.
+        """Return a container's log, like ``kubectl logs``. Needs the `get` permission on ``pods/log``.
 
         :param pod: an `ObjectKey` or "namespace/name"
         :param container: the name of the container; required if the pod has several containers
@@ -320,14 +320,14 @@ class Client:
         limit_bytes: int = _MEBIBYTE,
         timeout: float | None = None,
     ) -> CommandResult:
-        """Run a command in a container, like ``kubectl exec``. Needs `get` and `create` on ``pods/exec``.
+        """Run a command in a container, like ``kubectl exec``. Needs RBAC verbs `get` and `create` on ``pods/exec``.
 
         :param pod: an `ObjectKey` or "namespace/name"
         :param command: the program and its arguments; no shell is involved
         :param container: the name of the container; required if the pod has several containers
         :param stdin: the standard input. Pass secrets here, because the command's arguments appear in the audit log.
         :param check: raise `CommandError` if the exit code is not 0 or the output is truncated
-        :param limit_bytes: keep this many bytes each of stdout and stderr, and discard the rest
+        :param limit_bytes: keep at most this many bytes of stdout and this many bytes of stderr, and discard the rest
         :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises CommandError: `check` is set, and the exit code is not 0 or the output is truncated
         :raises ApiError: the pod does not exist, or the command could not be started
@@ -372,8 +372,8 @@ class Client:
         :raises ApiError: the server does not serve the path. The error has status 404, but is not a NotFoundError
         :raises ValueError: `path` does not begin with a slash
         """
-        # Reject a full URL. If the client uses a proxy, such a URL could address the request, with its credentials, to
-        # the proxy itself instead of the API server.
+        # Reject a full URL. If the client uses a proxy, a full URL could name the proxy itself as the target. The
+        # request and its credentials would then go to the proxy instead of the API server.
         if not path.startswith("/"):
             raise ValueError(f"path: expected a slash at the start, as in '/version', got {redact_url(path)!r}")
         return self._backend.raw(
@@ -386,7 +386,7 @@ class Client:
         )
 
     def wrap(self, wrapper: Callable[[Backend], Backend]) -> Client:
-        """Return a client with the same settings whose requests pass through a wrapper, for example to restrict them.
+        """Return a client that has the same settings but sends its requests through a wrapper, which may restrict them.
 
         controller-runtime's ``NewDryRunClient`` and ``NewNamespacedClient`` return similar wrapped clients.
 
@@ -403,7 +403,7 @@ class Client:
         return client
 
     def drop_idle_connections(self) -> None:
-        """Use new connections for the next requests, in case a load balancer has silently dropped the idle ones."""
+        """Open new connections for the next requests, in case a load balancer has silently dropped idle connections."""
         self._backend.drop_idle_connections()
 
     def close(self) -> None:
@@ -423,9 +423,9 @@ class Client:
 
 
 def wrap_new_clients(wrapper: Callable[[Backend], Backend]) -> None:
-    """Apply `wrapper` to every client that connects to a server from now on, as `Client.wrap` does.
+    """Wrap the backend of every client that connects to a server from now on, as `Client.wrap` does.
 
-    Use this function to cover clients that are created by other code in the process. A wrapper cannot be removed again.
+    This function also affects clients that other code in the process creates. A wrapper cannot be removed again.
     """
     _wrappers.append(wrapper)
 

@@ -1,7 +1,7 @@
 """`ObjectDecoder`: decodes responses into objects, pages of a list and watch events.
 
-`fast_decoder` decodes pages and events in one pass if their objects have only fields that it has seen before. Other
-objects are decoded by the slower code in this module, which then adds the new field names to the fast decoder.
+The module `fast_decoder` decodes a page or an event in one pass, but only if it already knows all field names of the
+objects. Otherwise the slower code in this module decodes the objects, and adds the new field names to the fast decoder.
 
 An invalid object does not affect the other objects. An invalid list item is skipped, logged and recorded in
 `ObjectList.unreadable`. An invalid watch event is returned as a `Malformed`.
@@ -78,8 +78,8 @@ class ObjectDecoder:
     """Decodes objects of one kind.
 
     `api_version` and `kind` are added to objects whose JSON does not have them, such as list items of built-in kinds.
-    If `partial` is set, `api_version` and `kind` also replace any values that the JSON has. A PartialObjectMetadata
-    then reports the kind of the object that it describes.
+    If `partial` is set, `api_version` and `kind` also replace any values that the JSON has. An object from a
+    PartialObjectMetadata response then reports its real kind, such as Pod.
     """
 
     def __init__(
@@ -169,7 +169,7 @@ class ObjectDecoder:
     def event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
         """Decode one line of a watch response.
 
-        An invalid event is returned as a `Malformed`. For an ERROR event, the ApiError that it describes is raised.
+        An invalid event is returned as a `Malformed`. An ERROR event is raised as an ApiError.
         """
         try:
             event = self._shape.event(line)
@@ -230,8 +230,8 @@ class ObjectDecoder:
         """Decode one object.
 
         If this decoder drops managedFields, decoding succeeds even if the managedFields are nested too deeply to parse.
-        Any user who is allowed to write an object, of any kind, can give it such managedFields. If decoding failed,
-        that user could hide the object from controllers.
+        This matters because any user who may write an object can store such managedFields in it, whatever its kind. If
+        decoding failed, that user could hide the object from controllers.
         """
         try:
             return self._build(_decode_fields(raw))

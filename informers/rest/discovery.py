@@ -105,17 +105,17 @@ class Discovery:
         )
 
     def forget(self, info: ResourceInfo) -> None:
-        """Remove a resource from the cache, because the server no longer serves it in this form."""
+        """Remove a resource from the cache, because `info` no longer matches what the server serves."""
         with self._lock:
             for cache_key in [cache_key for cache_key, known in self._known.items() if known == info]:
                 del self._known[cache_key]
 
     def resources(self, timeout: float | None) -> list[ResourceInfo]:
-        """Return all resources that the server serves, each in one version.
+        """Return all resources that the server serves, with one API version per resource.
 
-        The version of a resource is the preferred version of its API group. If the preferred version lacks the
-        resource, the first version that has it is used. An aggregated API server might fail or return an invalid
-        response. Such a failure is logged, and the affected group version is skipped.
+        Each resource is returned in the preferred version of its API group. If the preferred version lacks the
+        resource, the first version that has the resource is used. An aggregated API server might fail or return an
+        invalid response. This method logs such a failure and skips the affected API version.
         """
         found: dict[tuple[str, str], ResourceInfo] = {}
         for api_version in chain(self._api_versions("/api", timeout), self._api_versions("/apis", timeout)):

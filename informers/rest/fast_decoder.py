@@ -6,7 +6,7 @@ namespace, uid and resourceVersion, and keeps everything else as undecoded JSON.
 without the fields that are to be dropped, such as managedFields.
 
 If any object in a page or event does not fit the shape, the whole page or event is rejected. The caller then uses the
-slower code in `decoder.py`, and creates a new shape with the field names that it finds. Shapes are immutable.
+slower code in `decoder.py`, and creates a new shape that includes the new field names. Shapes are immutable.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ class EventOf(Protocol):
 
 
 class Shape:
-    """The field names of the objects of one kind, with decoders generated for them.
+    """The known field names of one kind, and the decoders that are generated from these names.
 
     The decoders `page` and `event` raise msgspec.MsgspecError if an object has a field that is not in `fields`.
     """

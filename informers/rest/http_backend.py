@@ -117,8 +117,9 @@ class HttpBackend:
         the status alone proves nothing. We conclude that an object does not exist only if the response names the
         object. We conclude that a kind does not exist only if discovery confirms its absence.
 
-        If a custom resource lacks the requested subresource, the 404 names the object even though the object exists.
-        Before we report a missing object, we therefore also check that discovery lists the subresource.
+        A request for a subresource is a special case. If a custom resource lacks that subresource, the 404 names the
+        object even though the object exists. So before we report a missing object, we also check that discovery lists
+        the subresource.
         """
         if _names_object(error) and _serves(request.info, request.subresource):
             return error

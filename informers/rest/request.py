@@ -34,8 +34,8 @@ _METHODS = {
     "delete": "DELETE",
     "deletecollection": "DELETE",
 }
-# JSON allows these characters in a string, but YAML reads them as line breaks or rejects them (YAML 1.1, sections 5.1
-# and 5.4).
+# JSON allows the characters below in a string, but YAML reads them as line breaks or rejects them (YAML 1.1, sections
+# 5.1 and 5.4).
 _SPECIAL_IN_YAML = re.compile(r"[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 
 
@@ -101,7 +101,7 @@ class Request:
     content_type: str = "application/json"
     accept: str = "application/json"
     about: ObjectKey | None = None
-    """For a create request, the key of the new object. Such a request has the object's name in `body`, not `name`."""
+    """For a create request, the key of the new object. The name of a new object is sent in `body`, not in `name`."""
 
     def __post_init__(self) -> None:
         for what, value in (("namespace", self.namespace), ("name", self.name), ("subresource", self.subresource)):
@@ -176,13 +176,13 @@ class Backend(Protocol):
         """The default namespace from the client configuration."""
 
     def watch_list_support(self, resource: str) -> WatchListSupport:
-        """Return the record of whether the server supports streaming lists (WatchList) for a resource.
+        """Return the object that records whether the server supports streaming lists (WatchList) for a resource.
 
         All callers that pass the same `resource` string get the same `WatchListSupport` instance.
         """
 
     def cancel_scope(self, cancellation: Cancellation) -> AbstractContextManager[None]:
-        """Let `cancellation` abort the requests, including discovery, that this thread makes inside the block."""
+        """Let `cancellation` abort all requests that this thread makes inside the block, including discovery."""
 
     def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:
         """Find a resource by kind or by plural.
@@ -210,7 +210,7 @@ class Backend(Protocol):
     def remaining(self) -> float | None:
         """Return the seconds until this backend's deadline, or None if it has no deadline.
 
-        After its deadline, such as the time limit of a reconcile, the backend rejects all requests.
+        An example of a deadline is the time limit of a reconcile. After the deadline, the backend rejects all requests.
         """
 
     def raw(
@@ -295,7 +295,7 @@ def key_of(obj: Mapping[str, Any], info: ResourceInfo) -> ObjectKey:
 
 
 def check_key(info: ResourceInfo, key: ObjectKey) -> None:
-    """Raise ValueError unless an object of the resource could have this key."""
+    """Raise ValueError if `key` is not a valid key for an object of this resource."""
     check_scope(key, info.kind, namespaced=info.namespaced)
     check_name(f"{info.kind} name", key.name)
 

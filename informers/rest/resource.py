@@ -374,12 +374,12 @@ class Resource(Generic[ModelT]):
         predicate: Callable[[ModelT | None], bool],
         timeout: float | None = None,
     ) -> ModelT | None:
-        """Wait until an object reaches a state, and return that state.
+        """Wait until `predicate` is true for an object, and return the object as it was at that moment.
 
         Lists and then watches this one object, like client-go's ``UntilWithSync``. Temporary failures are retried.
 
         :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
-        :param predicate: called with each state of the object, or None while it does not exist
+        :param predicate: called with each version of the object, or with None while the object does not exist
         :param timeout: in seconds; None means no limit
         :raises Timeout: the predicate did not become true in time; the message includes the last request error, if any
         """
@@ -482,9 +482,9 @@ class Resource(Generic[ModelT]):
         :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises ConflictError: the object has changed
         :raises NotFoundError: the object does not exist
-        :raises ValueError: `obj` lacks its name, namespace or resourceVersion. Also raised if `obj` is a model whose
-            undeclared fields cannot be preserved. That happens when such fields belong to a list item, and it is
-            unclear whether the item was changed or removed
+        :raises ValueError: `obj` lacks its name, namespace or resourceVersion. Also raised if `obj` is a model and the
+            fields that its class does not declare cannot be preserved. That happens if a stored list item has such
+            fields, and this method cannot tell whether the caller changed the item or removed it
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
@@ -553,14 +553,14 @@ class Resource(Generic[ModelT]):
         """Set the fields that `field_manager` owns (server-side apply). Create the object if it does not exist.
 
         :param obj: the name, the namespace, and the desired values of all fields that `field_manager` should own.
-            Fields that the same field manager applied earlier and now omits are removed
+            If the same field manager applied a field earlier and now omits it, the server removes the field
         :param field_manager: the name under which the server records these fields; use the same name in every call
         :param force: take over conflicting fields from other managers, as is recommended for controllers
         :param subresource: such as "status" or "scale"
         :param dry_run: let the server check the request and respond as usual, but store nothing
         :param field_validation: how the server treats unknown and duplicate fields; by default "Warn"
         :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
-        :raises ConflictError: another manager owns one of the fields with a different value
+        :raises ConflictError: another field manager owns one of the fields and has set it to a different value
         :raises ValueError: the name, the namespace or `field_manager` is missing
         """
         if not field_manager:
@@ -574,8 +574,8 @@ class Resource(Generic[ModelT]):
         query = write_options(dry_run, field_manager, field_validation)
         if force:
             query["force"] = "true"
-        # A model with a creationTimestamp was read from the server, and decoding dropped any fields that its class does
-        # not declare. Restore those fields, so that the apply request does not omit them.
+        # If a model has a creationTimestamp, it was read from the server. Decoding then dropped the fields that the
+        # model class does not declare. Restore those fields, so that the apply request does not omit them.
         if not isinstance(obj, Mapping) and metadata_of(manifest).get("creationTimestamp"):
             manifest = self._complete(manifest, type(obj), key, subresource, deadline)
         body = apply_body_of(manifest, info, subresource)
@@ -598,7 +598,7 @@ class Resource(Generic[ModelT]):
     ) -> ModelT | None:
         """Delete an object.
 
-        Returns the object's state if the server sends it. The server always sends the state if finalizers or a grace
+        Returns the object if the server includes it in the response. The server always does so if finalizers or a grace
         period delay the deletion. Returns None if the server only confirms that the object is gone.
 
         :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind

@@ -1,4 +1,4 @@
-"""`ResourceListWatch`: the source from which a `Reflector` lists and watches the selected objects of one resource."""
+"""`ResourceListWatch`: lists and watches the selected objects of one resource, on behalf of a `Reflector`."""
 
 from __future__ import annotations
 
@@ -15,8 +15,9 @@ _PACE = 64 << 10
 """The minimum download rate for a list, in bytes per second.
 
 The size of a list is not known in advance, so a fixed timeout would cut off large lists. Instead, the deadline is
-extended by one second for each `_PACE` bytes received. A slower list is allowed to time out, because such a connection
-is of no use to a cache, and because a server that sends a byte now and then must not block the cache forever.
+extended by one second for each `_PACE` bytes received. A list that arrives more slowly can time out. This is intended:
+such a slow connection is of no use to a cache, and a server that sends a byte now and then must not block the cache
+forever.
 """
 _METADATA_PAGE = 2000
 
@@ -30,7 +31,7 @@ class ResourceListWatch(ListWatch):
     :param read: `Resource.list`, with the namespace and selectors already bound
     :param open_watch: `Resource.watch`, with the namespace and selectors already bound
     :param known_info: returns the discovery information about the resource, or None before the first request
-    :param cancel_scope: makes a cancellation apply to the requests of this thread; see `Backend.cancel_scope`
+    :param cancel_scope: lets a `Cancellation` abort the requests of the calling thread; see `Backend.cancel_scope`
     """
 
     def __init__(
@@ -95,7 +96,7 @@ class ResourceListWatch(ListWatch):
             return self._read(limit=1, metadata_only=True, timeout=timeout).resource_version
 
     def versions(self, *, timeout: float | None = None) -> tuple[Versions, str] | None:
-        """See `ListWatch.versions`. Sends a consistent list request for the metadata."""
+        """See `ListWatch.versions`. Sends a consistent list request that fetches only the metadata of the objects."""
         found: Versions = {}
         token, version = None, ""
         with self._cancel_scope(self._cancellation):

@@ -74,7 +74,7 @@ class HttpWatchStream(WatchStream):
     Reading raises these errors:
 
     - ApiError for an ERROR event.
-    - TransportError if the connection is lost, or if the watch is still open 30 s after its timeout of `seconds`.
+    - TransportError if the connection is lost, or if the server has not ended the watch after `seconds` plus 30 s.
     - MalformedResponseError if the response violates HTTP. Events that arrived together with the invalid part are lost.
 
     An invalid event is logged and skipped. `unreadable` counts the skipped events, and `last_unreadable` describes the

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 _OWN_PACKAGES = ("workqueue", "informers", "leaderelection", "qrm", "pysedna")
-# Optional packages that users import in their own code, each with the name of the pip extra that installs the package.
+# Maps optional packages to the pip extras that install them. Users import these packages in their own code.
 _FOR_USERS = {"lightkube": "models", "kubernetes": "kubernetes"}
 
 
@@ -32,7 +32,7 @@ def needs_extra(extra: str, feature: str) -> Iterator[None]:
 
 
 def add_install_hint(error: Exception) -> None:
-    """Add an installation hint to `error` if it is a failed import of a package that one of our extras provides."""
+    """Add an installation hint to `error` if it reports a missing package that one of our pip extras provides."""
     if type(error) is ModuleNotFoundError and (extra := _FOR_USERS.get((error.name or "").partition(".")[0])):
         error.add_note(f"It comes with the extra {extra}: {_advice(extra)}")
 

@@ -1,8 +1,8 @@
 """Files that other users of the machine can neither read nor replace: state, keys and kubeconfigs.
 
 As with OpenSSH's `StrictModes`, a file counts as safe only if every directory and symbolic link on its path is safe
-too. If they all pass the check, no other user can redirect the path afterwards, so it can safely be opened later or by
-another program. Nothing is checked on Windows, which has access control lists instead of file modes.
+too. If they all pass the check, no other user can redirect the path afterwards. The file can then safely be opened
+later, even by another program. Nothing is checked on Windows, which has access control lists instead of file modes.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ def trusted_path(path: str | Path) -> Path:
     The path need not exist. However, in a shared directory such as /tmp, another user could create a missing path after
     the check. So call this function again after you have created the path.
 
-    :raises PermissionError: another user owns or can write to the file, or to a directory or link on its path
+    :raises PermissionError: the file, or a directory or link on its path, is owned or writable by another user
     """
     root, *remaining = Path(path).absolute().parts
     resolved, links = Path(root), 0

@@ -39,7 +39,7 @@ Items = Sequence[Revision]
 class _Faults:
     compacted: int = 0
     stalled: bool = False
-    lagging_at: int | None = None  # with Fault.REORDER, new requests go to a server whose data is stuck at this version
+    lagging_at: int | None = None  # the version at which the lagging server is stuck; see Fault.REORDER
     empty: int = 0
     errors: dict[str, deque[Exception]] = field(default_factory=lambda: {"list": deque(), "watch": deque()})
 
@@ -48,7 +48,7 @@ class Fault(Enum):
     """A fault between a reflector and its server."""
 
     GONE = "410"
-    """Open watches, and the next request for a watch, fail with 410: the version is too old."""
+    """All open watches and the next watch request fail with status 410 (the version is too old)."""
     CUT = "cut"
     """Open watches lose their connection. Events that were not delivered yet are lost."""
     HALF_OPEN = "half-open"
@@ -62,9 +62,9 @@ class Fault(Enum):
     REORDER = "reorder of connections"
     """New requests are answered by a lagging server, whose data is no longer updated.
 
-    The lagging server may return lists that are older than the requested version. It rejects watches from versions
-    that it does not have, and it delivers newer events only after `FakeListWatch.recover`. A list without a
-    resourceVersion still returns the latest state.
+    The lagging server may return lists that are older than the requested version. It rejects a watch that starts from
+    a version that the server does not have. It delivers newer events only after `FakeListWatch.recover`. A list without
+    a resourceVersion still returns the latest state.
     """
     EMPTY = "empty 200"
     """The next request succeeds with an empty response: a watch that ends immediately, or a list without a body."""
@@ -156,7 +156,7 @@ class FakeListWatch(ListWatch):
     # ---- faults
 
     def compact(self) -> None:
-        """Remove the history. Watches from older versions, and paged lists in progress, then fail with 410."""
+        """Remove the history. After that, unfinished paged lists and watches from older versions fail with 410."""
         with self._condition:
             self._faults.compacted = self._version
             self._log.compact()
@@ -216,7 +216,7 @@ class FakeListWatch(ListWatch):
     def recover(self) -> None:
         """End all active faults, and cancel the failures that were planned for future requests.
 
-        Watches that `Fault.HALF_OPEN` has silenced stay open and silent, and events that were lost are not sent again.
+        A watch that `Fault.HALF_OPEN` has silenced remains open and silent. Lost events are not sent again.
         """
         with self._condition:
             self._faults.stalled, self._faults.lagging_at, self._faults.empty = False, None, 0

@@ -1,8 +1,8 @@
 """`HistoryChecker`: checks that an informer delivers a valid sequence of events, and that its cache matches the server.
 
-A `HistoryChecker` is an event handler. From the earlier events of an object, it derives which events may validly
-follow, regardless of how the server and the network behave. So the checker needs no list of expected events, and can be
-used in any test that injects faults.
+A `HistoryChecker` is an event handler. It uses the earlier events of an object to decide which events may follow. These
+rules hold regardless of how the server and the network behave. So the checker needs no list of expected events, and can
+be used in any test that injects faults.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""`Endpoint`, and two sources of the client configuration: a pod's service account, and a URL.
+"""`Endpoint`, and the classes that load an endpoint from a pod's service account or from a URL.
 
-The other sources are in `kubeconfig.py` and `official.py`. An `EndpointSource` can be loaded again to pick up new
+Further `EndpointSource` classes are in `kubeconfig.py` and `official.py`. A source can be loaded again to pick up new
 credentials, certificates and addresses. `credentials.py` decides when to reload. Certificates are read into memory
 (see `tls.py`).
 """
@@ -44,7 +44,7 @@ class Endpoint:
     def differs_from(self, other: Endpoint) -> bool:
         """Return whether this endpoint has different connection settings or credentials than `other`.
 
-        If so, a request to `other` that failed because of the address or credentials might succeed with this endpoint.
+        If a request to `other` failed because of the address or the credentials, a different endpoint is worth a retry.
         """
         return self.pool is not other.pool or self.headers() != other.headers()
 
@@ -88,7 +88,7 @@ def _pod_namespace() -> str:
 
 
 class UrlSource:
-    """Provides a configuration that consists only of a URL, for a server that needs no credentials, as on localhost."""
+    """Provides a configuration that consists only of a URL. For servers that need no credentials, as on localhost."""
 
     def __init__(self, url: str) -> None:
         url, login = split_url(url, "server")
@@ -108,7 +108,7 @@ def make_endpoint(
     *,
     expires: float | None = None,
 ) -> Endpoint:
-    """Create the endpoint for a server, and reuse the pool of `previous` if its connection settings are the same.
+    """Create the endpoint for a server. Reuse the pool of `previous` if the connection settings have not changed.
 
     `authorization` is the value of the Authorization header. `expires` is the time at which the credential expires, if
     known. Raises ConfigError if the credential or a certificate is invalid.
@@ -116,8 +116,8 @@ def make_endpoint(
     headers = {"Authorization": header(authorization)} if authorization else {}
     reload = time.monotonic() + _RELOAD_SECONDS
     expires = reload if expires is None else min(reload, expires)
-    # The system's certificate authorities can be updated without any change in `server`, and a pool loads them only
-    # once. If the client relies on them and TLS has failed, create a new pool in order to load them again.
+    # A pool loads the system's certificate authorities only once, but they can be updated while `server` stays the
+    # same. If the client relies on these authorities and TLS has failed, create a new pool to load them again.
     outdated = server.certificates.authority is None and isinstance(failure, TlsError)
     if previous is not None and previous.settings == server and not outdated:
         return replace(previous, headers=lambda: headers, expires=expires)

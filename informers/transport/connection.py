@@ -1,9 +1,9 @@
-"""`Connection`: a socket with its TLS sessions, which can keep receiving while a send is unfinished.
+"""`Connection`: a socket with its TLS sessions. A connection can keep receiving while a send is unfinished.
 
 A blocking send could deadlock in two situations. First, a server might answer before it has read the whole request, and
 then stop reading. Second, a command in a container stops reading its input if nobody reads its output. To avoid both,
 `send` never blocks, and queues whatever the socket does not accept at once. `receive` sends the queued bytes while it
-waits for data. Each wait ends at the deadline of the current request, which is held by its `Exchange`.
+waits for data. Each wait ends at the deadline of the current request. The request's `Exchange` holds that deadline.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
 _PAUSE = 5.0
-"""The seconds until the next reload, after a reload has failed or has not fixed the failing requests."""
+"""The seconds to wait before the next reload, if the last reload failed or requests still fail after it."""
 _RELOAD_WAIT = 1.0
 """Seconds that a request waits for a scheduled reload before it continues with the old configuration.
 
@@ -36,7 +36,7 @@ class _Loading:
 
 
 class Credentials:
-    """Holds the current `Endpoint` of one client, which is its server, connections and credentials. Thread-safe.
+    """Holds the current `Endpoint` of one client: the server, the connections and the credentials. Thread-safe.
 
     The constructor loads the configuration, and raises ConfigError if that fails.
     """
@@ -109,7 +109,7 @@ class Credentials:
             endpoint = self._source.load(before, failure)
         except ConfigError as error:
             loading.error = error
-        # The official client's loader may raise any exception. The requests that wait for the reload must get it too.
+        # The official client's loader may raise any exception. Pass it on to the requests that wait for the reload.
         except Exception as error:  # noqa: BLE001 - reported to the waiting requests
             loading.error = ConfigError(f"loading the configuration failed: {type(error).__name__}: {error}")
         again = time.monotonic() + _PAUSE

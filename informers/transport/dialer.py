@@ -1,4 +1,4 @@
-"""`Dialer`: opens connections to a `Server`, directly or through a proxy, and with TLS if its URL asks for that.
+"""`Dialer`: opens connections to a `Server`, directly or through a proxy. An https:// server is reached over TLS.
 
 All steps of connecting share the deadline of the request, which is held by its `Exchange`. Another thread can abort any
 step except the DNS lookup.
@@ -120,8 +120,8 @@ class Dialer:
     def connect(self, exchange: Exchange) -> Connection:
         """Open a new connection for the request `exchange`, within the request's deadline. Raises OSError.
 
-        Aborting `exchange` also aborts the attempt. If the server's certificate cannot be verified, connecting is
-        retried with each of `Certificates.fallback_contexts`, each of which trusts a single certificate authority.
+        Aborting `exchange` also aborts the attempt. If the server's certificate cannot be verified, this method retries
+        with each TLS context from `Certificates.fallback_contexts`. Each context trusts a single certificate authority.
         """
         errors: list[ssl.SSLCertVerificationError] = []
         contexts: Sequence[ssl.SSLContext | None] = self._contexts

@@ -1,4 +1,4 @@
-"""`Exchange`: the deadline of one request and its response. `Cancellation` aborts exchanges from another thread.
+"""`Exchange`: the state and the deadline of one request. `Cancellation` aborts requests from another thread.
 
 If each read had its own timeout, a server that sends a byte now and then could keep a request alive forever. To prevent
 that, all waits of a request end at one deadline. An exchange also records how far the request has progressed, so that
@@ -90,7 +90,7 @@ class Exchange:
 class Cancellation:
     """Aborts a group of requests, both those in flight and all later ones. Thread-safe.
 
-    A request belongs to the group if it is made inside `Transport.cancel_scope` with this cancellation.
+    A request belongs to the group if it is made inside a ``with transport.cancel_scope(cancellation)`` block.
 
     If `pace` (bytes per second) is given, the deadline of a request is extended by one second for each `pace` bytes
     received. A request then times out only if its response stalls or arrives too slowly.

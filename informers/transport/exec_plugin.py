@@ -72,9 +72,9 @@ class ExecPlugin:
     ) -> ExecCredential:
         """Return the credential, and run the plugin first if necessary. Raises ConfigError if the plugin fails.
 
-        Running the plugin blocks for at most 60 s. If `plugin` sets provideClusterInfo, the plugin receives `cluster`,
-        which is a result of `cluster_info`. A relative command path is resolved against `directory`. If a request with
-        the previous credential has failed, `failure` is the error of that request.
+        Running the plugin blocks for at most 60 s. `cluster` is the value that `cluster_info` returned, and is passed
+        to the plugin if `plugin` sets provideClusterInfo. A relative command path is resolved against `directory`. If a
+        request with the previous credential has failed, `failure` is the error of that request.
         """
         inputs = (plugin, cluster if plugin.provide_cluster_info else None, directory)
         known = self._credential

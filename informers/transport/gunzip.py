@@ -13,8 +13,8 @@ from collections.abc import Iterable
 
 _GZIP_FORMAT = 16 + zlib.MAX_WBITS
 _PIECE = 64 << 10  # input bytes per zlib call; kept small, because zlib copies all input that it has not consumed
-# To stop decompression bombs, a body is rejected if it exceeds both the size limit and the limit for the compression
-# ratio. Lists of pods have a ratio of about 20, while gzip can reach 1,000.
+# To stop decompression bombs, a body is rejected if its size and its compression ratio both exceed the limits below.
+# Lists of pods have a ratio of about 20, while gzip can reach 1,000.
 _MAX_BYTES = 256 << 20
 _MAX_RATIO = 100
 

@@ -13,7 +13,7 @@ from urllib.parse import quote
 
 import httptools
 
-# The limit is far above the usual size of headers, because a server sends one Warning header for each unknown field.
+# This limit is far above the usual size of headers, because a server sends a Warning header for each unknown field.
 _MAX_HEADER_BYTES = 1 << 18
 _TOKEN = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 _UNSAFE_IN_TARGET = re.compile(r'[^!-~]|["#<>\\^`{|}]')
@@ -71,7 +71,7 @@ class ResponseParser:
         # httptools calls `on_body` for each event of a watch. A built-in method is faster than a Python function.
         self.on_body = self._pieces.append
         self._parser = httptools.HttpResponseParser(self)
-        # Go accepts these deviations from the standard. We do too, so that we work with the same proxies as kubectl.
+        # Go tolerates the deviations from HTTP below. We do too, so that any proxy that works for kubectl works for us.
         self._parser.set_dangerous_leniencies(
             lenient_chunked_length=True,
             lenient_headers=True,

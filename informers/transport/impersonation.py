@@ -1,4 +1,4 @@
-"""`Impersonation`: the user that requests act as, from a kubeconfig or from an option of the client."""
+"""`Impersonation`: the user that a client impersonates, as set in a kubeconfig or by the option `impersonate`."""
 
 from __future__ import annotations
 

@@ -154,8 +154,8 @@ class _File:
         try:
             return Path(os.path.normpath(self.path.parent / path)).read_bytes()
         except OSError as error:
-            # A common mistake is to put the token or key itself where its path belongs. Do not quote a path that might
-            # be such a secret.
+            # A common mistake is to put the token or key itself into a field that expects a path. If the path might be
+            # such a secret, leave it out of the error message.
             shown = "its file" if name in ("tokenFile", "client-key") or len(path) > 255 else path
             raise ConfigError(f"{name}: cannot read {shown}: {error.strerror}") from None
 

@@ -1,4 +1,4 @@
-"""The fields of a kubeconfig, and the combinations of them that client-go's `clientcmd` allows.
+"""The fields of a kubeconfig, and the rules of client-go's `clientcmd` for which fields may be combined.
 
 kubectl ignores fields that it does not know. This module rejects them, because an ignored field might have been meant
 to restrict what the client can do. Error messages and reprs never show values, because a user may put a secret into any
@@ -95,7 +95,7 @@ class Config(Section):
 
 
 class Context(Section):
-    """A context, which names a cluster, a user, and the namespace that `Client.namespace` returns."""
+    """A context, which names a cluster, a user and a namespace. `Client.namespace` returns that namespace."""
 
     cluster: str = ""
     user: str = ""

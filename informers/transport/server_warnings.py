@@ -1,4 +1,4 @@
-"""The `Warning` headers with which an API server reports unknown fields, deprecated APIs and admission warnings."""
+"""Handles `Warning` headers, in which an API server reports unknown fields, deprecated APIs and admission warnings."""
 
 from __future__ import annotations
 

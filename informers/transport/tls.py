@@ -31,7 +31,7 @@ OpenSSL's security level 1 allows RSA keys of 1,024 bits or more, as Go does.
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Certificates:
-    """The certificate authorities for the server's certificate, and the client's certificate and key.
+    """The certificate authorities that verify the server, plus the client's own certificate and key.
 
     `authority` is either a string in PEM format or bytes in DER format. `client` and `key` are in PEM format. If
     `authority` is None, the system's certificate authorities are used.
@@ -66,9 +66,9 @@ class Certificates:
     def fallback_contexts(self) -> list[ssl.SSLContext]:
         """Create a separate context for each certificate authority that has the same subject as another authority.
 
-        A bundle contains such authorities during a CA rotation. If the certificates have no key identifiers, OpenSSL
-        checks the server's certificate only against the first authority with a matching subject. Go tries all matching
-        authorities. To do the same, `Dialer` tries these contexts one after another.
+        During a CA rotation, a bundle contains several authorities with the same subject. If the certificates have no
+        key identifiers, OpenSSL checks the server's certificate only against the first of these authorities. Go tries
+        all of them. To do the same, `Dialer` tries the returned contexts one after another.
         """
         if self.authority is None:
             return []

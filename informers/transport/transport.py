@@ -8,8 +8,8 @@ Redirects are not followed. A request is retried in two cases:
 - The request fails with 401 or cannot connect. The configuration is then reloaded. If the credentials, the certificates
   or the address have changed, the request is retried once.
 
-Each attempt is reported to `on_request`. A network or TLS failure becomes a `TransportError`, which names the address
-and says whether a write may have been applied (see `error_mapping.py`).
+Each attempt is reported to the callback `on_request`. A network or TLS failure becomes a `TransportError`, which names
+the address and says whether a write may have taken effect (see `error_mapping.py`).
 """
 
 from __future__ import annotations
@@ -96,7 +96,7 @@ class Call:
 class RequestTrace:
     """One attempt of a request, for `on_request`. Never contains headers, bodies or credentials.
 
-    `seconds` is the time from connecting until the response was read, or for a watch, until the headers were read.
+    `seconds` is the time from connecting until the response was read. For a watch, the time ends with the headers.
     If there was no response, `status` is None and `error` says why. `attempt` counts from 1 within one call.
     `received_bytes` is the size of the body before it is decompressed.
     """
@@ -182,7 +182,7 @@ class Transport:
         return answer
 
     def forget(self, response: Response) -> None:
-        """Close the connection of a response from `open`."""
+        """Close the connection of a response that the method `open` returned."""
         with self._condition:
             self._in_flight.discard(response.exchange)
         response.close()
@@ -211,7 +211,7 @@ class Transport:
         return translate(raised, exchange, self.server, call.verb, call.resource, call.key, is_write=call.is_write)
 
     def drop_idle_connections(self) -> None:
-        """Use new connections for the next requests. Urgent requests, such as Lease renewals, keep theirs."""
+        """Use new connections for the next requests. Urgent requests, such as Lease renewals, are not affected."""
         self._credentials.endpoint.pool.drop_idle()
 
     def close(self) -> None:

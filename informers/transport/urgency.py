@@ -1,4 +1,4 @@
-"""`urgent`: marks requests that must not wait behind the other requests of their client, such as those for a Lease.
+"""`urgent`: marks requests, such as Lease renewals, that must not wait behind the other requests of their client.
 
 Urgent requests bypass the client's rate limit and use their own connections. While credentials are being renewed,
 urgent requests do not wait but use the old credentials, which may still be valid. controller-runtime gives leader

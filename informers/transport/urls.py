@@ -1,4 +1,4 @@
-"""`split_url`: validates the URL of a server or proxy, and separates it from the password that it may contain.
+"""`split_url`: validates the URL of a server or proxy, and splits off the user name and password, if any.
 
 The rest of the library sees only URLs without a password, so no message can reveal the password.
 """
@@ -31,7 +31,7 @@ class Login:
 
 
 def split_url(url: str, setting: str, schemes: Sequence[str] = ("http", "https")) -> tuple[str, Login | None]:
-    """Return `url` reduced to its scheme, host, port and path, and the login that it contained, if any.
+    """Split `url` into a URL with only the scheme, host, port and path, and the login (None if there is no login).
 
     If the URL is invalid, raise a ConfigError that names `setting`.
     """

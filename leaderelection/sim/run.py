@@ -21,7 +21,7 @@ EFFECTS = {
     "paused": ("paused", True),
     "resumes": ("paused", False),
 }
-"""Maps a type of event to the state flag that the event changes for its candidate, and to the flag's new value."""
+"""Maps an event type to a pair: the candidate's state flag that the event changes, and the new value of that flag."""
 
 
 class SimEvent(NamedTuple):
@@ -50,10 +50,10 @@ class Move(NamedTuple):
     """A description of the change, such as "takes over at 22"."""
     why: str
     since: int
-    """The tick at which the timer that caused this change started.
+    """The tick at which the wait or timeout began that led to this change.
 
     For a leader that stops, this is the tick of its last renewal. For a candidate that takes over after a wait, this is
-    the tick at which it last saw the lease change.
+    the tick at which the candidate last saw a change of the lease.
     """
 
 
@@ -123,7 +123,7 @@ class SimRecording:
     def moves(self, name: str | None = None) -> list[Move]:
         """Return the changes of leadership after the first election.
 
-        :param name: the candidate whose changes to return, or None for all candidates
+        :param name: return only the changes of this candidate; None for all candidates
         """
         moves: list[Move] = []
         holder, renewed = "", dict.fromkeys(self.names, 0)
@@ -167,8 +167,8 @@ class SimRecording:
     def margin(self) -> float:
         """Return the worst-case gap between two leaders in seconds, given the pauses and clock rates of this run."""
         fast, slow = float(max(self.rates)), float(min(self.rates))
-        # `Config.margin` assumes clock rates between 1 - drift and 1 + drift. So rescale time such that the rate
-        # halfway between the fastest and the slowest clock is 1, and scale the result back.
+        # `Config.margin` assumes that the clock rates lie between 1 - drift and 1 + drift. So divide all rates by the
+        # mean of the fastest and the slowest rate, and convert the resulting margin back to simulated seconds.
         unit, drift = (fast + slow) / 2, (fast - slow) / (fast + slow)
         return round(self.config.margin(drift=drift, stall=self.longest_pause() * unit) / unit, 6)
 

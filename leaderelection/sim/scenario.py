@@ -44,7 +44,7 @@ class Scenario:
         return max(40, math.ceil((last + reaction / min(Fraction(1), *self.rates)) / 10) * 10)
 
     def run(self) -> Simulation:
-        """Simulate the scenario until shortly after the last event that is not a renewal."""
+        """Run the simulation, and end it shortly after its last event. Renewals do not count as events here."""
         last = max(entry.when for entry in self._simulate(self.limit).log if entry.what != "renews")
         return self._simulate(min(self.limit, max(40, math.ceil((last + 4) / 10) * 10)))
 

@@ -48,12 +48,12 @@ class _Store:
         self._written_at = [0]
 
     def read(self, until: int, stale: int) -> Record:
-        """Return the version that is `stale` writes older than the version that was current at tick `until`."""
+        """Return the record that was current at tick `until`. If `stale` is not 0, go back that many more writes."""
         count = bisect_right(self._written_at, until)
         return self.records[max(count - 1 - stale, 0)]
 
     def write(self, write: Write, now: int, *, cas: bool) -> Record | None:
-        """Store the record and return it. With `cas` (compare-and-swap), return None for an outdated write instead."""
+        """Store the record and return it. If `cas` (compare-and-swap) is set, reject an outdated write with None."""
         if cas and write.replaces != self.records[-1].version:
             return None
         self.records.append(replace(write.record, version=Version("lease", str(len(self.records)))))
@@ -134,7 +134,7 @@ class Simulation:
         self.overlap = 0
         """The number of ticks with more than one leader."""
         self.double_acts = 0
-        """The number of leaders beyond the first, summed over all ticks. A tick with three leaders adds 2."""
+        """The number of extra leaders, summed over all ticks. For example, a tick with three leaders adds 2."""
         self.conflicts = 0
         """The number of writes that were rejected because the lease had changed."""
         self.stale_acts = 0
@@ -240,7 +240,7 @@ class Simulation:
         :param name: one of the names with which the simulation was created
         :param delay: the number of ticks until a reply arrives
         :param lose_replies: if True, the replies to successful writes are lost. Replies to rejected writes still arrive
-        :param stale: reads return a version that is older by this many writes
+        :param stale: the number of writes by which the candidate's reads lag behind the stored lease
         :raises ValueError: `delay` or `stale` is not an integer of at least 0
         """
         candidate = self._candidate(name)
@@ -314,7 +314,7 @@ class Simulation:
         if due:
             candidate.next_attempt = clock + self.config.retry_period
         if due or core.term is None:
-            # Without optimistic locking, a leader notices another holder only if it reads first.
+            # Without compare-and-swap, a renewal never conflicts, so the leader reads first to notice another holder.
             renewal = core.begin(clock, self.now) if self._cas else None
             if renewal is not None:
                 self._send(candidate, renewal, retry=True)

@@ -24,7 +24,7 @@ _LANE = 40
 _FAULT = 26
 
 REASONS = {"leads cut": "cannot renew", "": "sees no change"}
-"""The label that explains why a candidate stops or takes over, keyed by the candidate's previous state."""
+"""Maps a candidate's previous state to the label that explains why the candidate stops leading or takes over."""
 
 STYLE = """
 .timeline{font:12px system-ui,sans-serif;fill:#1c2024}
@@ -66,7 +66,7 @@ class Frame(NamedTuple):
     top: int
     bottom: int
     letters: int
-    """The largest number of letters shown of a candidate's name. Longer names are shortened."""
+    """The maximum displayed length of a candidate's name, in letters. Longer names are shortened."""
 
     @classmethod
     def of(cls, run: SimRecording) -> Frame:
@@ -77,7 +77,7 @@ class Frame(NamedTuple):
 
 
 class _Label(NamedTuple):
-    """A text to draw at the position of the time `start` on the time axis.
+    """A text label, which is placed at the time `start` on the time axis.
 
     If `end` is set, the text begins at `start` and must fit before `end`. Otherwise the text is drawn to the right of
     `start`, or to the left if there is no room on the right.
@@ -178,7 +178,7 @@ class _Drawing:
         self._labels(y - 14, labels)
 
     def _notches(self, name: str, span: Span[str], y: int) -> None:
-        """Draw a short vertical mark for each renewal of the lease that the candidate makes or sees during `span`."""
+        """Draw a short vertical mark each time that the candidate renews the lease or sees a renewal during `span`."""
         if span.value not in ("", "leads"):
             return
         times = [

@@ -39,7 +39,7 @@ def text(run: SimRecording) -> str:
         lines.append(
             f"{name:{margin}}{''.join(state[0] for state in row)}  {', '.join(moves[:3] + ['...'] * (len(moves) > 3))}"
         )
-    # The number of leaders can change within a column that covers several seconds. Show the number furthest from 1.
+    # One column can cover several seconds with different numbers of leaders. Show the number that differs most from 1.
     leaders = run.leaders()
     within = [[span.value for span in leaders if span.start < time + step and span.end > time] for time in columns]
     counts = [max(values, key=lambda count: abs(count - 1)) for values in within]

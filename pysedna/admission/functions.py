@@ -49,8 +49,8 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
             request.warn(f"the stored object is invalid, so the update is checked like a new object: {error}")
     before = to_json(obj) if webhook.mutating else {}
     result = webhook.function(obj, request)
-    # Treat any return value as a mistake. The author may think that returning False denies the request, or that a
-    # returned copy is stored. If we ignored the value, the object would silently be admitted as it is.
+    # The function must return None, so treat any other result as a mistake. Its author may think that returning False
+    # denies the request, or that a returned copy is stored. Ignoring the result would silently admit the object as is.
     if result is not None:
         advice = "change the object in place" if webhook.mutating else "call request.deny(...)"
         raise TypeError(f"expected the function to {advice} and return None, got {type(result).__name__}")
@@ -101,8 +101,8 @@ def _decode(data: Json, kind: Kind) -> Any:
 def _denial(review: Request, denials: list[Denial], warnings: list[str]) -> Response:
     """Return the response that denies the request for the given reasons.
 
-    If every denial names a field, the response has the status of apimachinery's ``NewInvalid``, which kubectl prints
-    field by field. Otherwise the status is Forbidden.
+    If every denial names a field, the response is an Invalid error as built by apimachinery's ``NewInvalid``. kubectl
+    prints such an error field by field. Otherwise the response is a Forbidden error.
     """
     problems = [f"{field}: {message}" if field else message for field, message in denials]
     summary = problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]"

@@ -103,7 +103,7 @@ def allow(*, warnings: Sequence[str] = ()) -> Response:
 
 
 def deny(message: str, *, code: int = 403, details: Json | None = None, warnings: Sequence[str] = ()) -> Response:
-    """Reject the request. The client gets `message` with this HTTP status: 403 Forbidden, 422 Invalid, ...
+    """Reject the request. The client gets `message` with the HTTP status `code`, such as 403 (Forbidden).
 
     :param message: what is wrong, and what is allowed
     :param code: an HTTP status from 400 to 599

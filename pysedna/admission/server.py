@@ -157,7 +157,7 @@ class AdmissionServer:
         def respond(path: str, body: bytes) -> None:
             try:
                 result.set_result(self.respond(path, body))
-            except Exception as error:  # noqa: BLE001 - raised on the event loop
+            except Exception as error:  # noqa: BLE001 - the future raises it again on the event loop
                 result.set_exception(error)
 
         small = len(body) <= _SMALL_BODY and decoded_size(body) <= _SMALL_DECODED

@@ -17,7 +17,7 @@ from pysedna.cli.qrm import agent, webhook
 from pysedna.cli.sedna import demo, manager, status, tunnel, validate
 
 SIGNALLED = 130
-SECTIONS = {  # the headings of --help; within a section, the commands are in the order in which they are used
+SECTIONS = {  # the headings of --help; each section lists its commands in the order in which a user needs them
     "Write and run an operator": (
         new.command,
         models.command,
@@ -35,7 +35,7 @@ SECTIONS = {  # the headings of --help; within a section, the commands are in th
 class _Commands(click.Group):
     """A click group that lists its commands under the headings of `SECTIONS`.
 
-    If an error mentions an option that was not set on the command line, the group appends where the value came from.
+    If an error mentions an option that was not set on the command line, the group adds where that option was set.
     """
 
     def invoke(self, ctx: click.Context) -> object:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound=Callable[..., object])
 ControlPlaneName = Literal["embedded", "real"]
 
-# Closing a terminal sends SIGHUP, which is normally a stop signal. It is left out if it is ignored, as under nohup.
+# Closing a terminal sends SIGHUP. SIGHUP counts as a stop signal unless the process ignores it, as it does under nohup.
 _HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN else ()
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, *_HANGUP)
 LOG_FORMATS = ("text", "json")
@@ -116,7 +116,7 @@ def http_option(default: str) -> Callable[[F], F]:
 def namespace(
     context: click.Context, option: click.Parameter, value: str | tuple[str, ...] | None
 ) -> str | tuple[str, ...] | None:
-    """Validate an option that takes the name of a namespace, once or repeatedly."""
+    """Validate an option that takes the name of a namespace. The option may be repeatable."""
     from informers.objects import NAMESPACE_SYNTAX, is_namespace  # importing informers would slow down `--help`
 
     for name in (value,) if isinstance(value, str) else value or ():
@@ -149,7 +149,7 @@ def stop_signal() -> Iterator[Callable[[], None]]:
     """Block STOP_SIGNALS, and yield a function that waits until one of them arrives.
 
     Until that function returns, the signals have no other effect. Afterwards, a second Ctrl-C interrupts the shutdown.
-    A second SIGTERM or SIGHUP is discarded, because the `timeout` command and terminals send these signals twice.
+    A second SIGTERM or SIGHUP is discarded, because terminals and the `timeout` command send these signals twice.
     """
 
     def wait() -> None:

@@ -10,7 +10,7 @@ from pysedna.cli.sedna.plugins import inspect_controllers
 @click.command("crds", short_help="Print the CRDs of an operator, or those of Sedna.")
 @click.argument("controller", callback=file_or_module, required=False)
 def command(controller: ModuleLocation | None) -> None:
-    """Print the CRDs that CONTROLLER defines, or by default those that `pysedna manager` needs.
+    """Print the CRDs that CONTROLLER defines, or by default the CRDs that `pysedna manager` needs.
 
     CONTROLLER is a file or a module, as for `pysedna run`. If you omit CONTROLLER, the command prints the CRDs of
     Sedna, followed by the CRDs of the installed plug-ins.

@@ -1,4 +1,4 @@
-"""Extends an error message about an option with the place where the option was set, such as a line in a file.
+"""Adds a note to an error message that says where an option was set, such as a line in a file.
 
 The code that raises an error only names the option, as in "--burst needs --qps". But the user may never have typed
 that option, because options also come from environment variables, the --config file, and options.yaml.
@@ -18,10 +18,10 @@ def remember(places: Mapping[str, str]) -> None:
 
 
 def note(message: str, context: click.Context) -> str:
-    """Return a note to append to the error `message`. The note says where each option in the message was set.
+    """Return a note to append to the error `message`. The note says where each mentioned option was set.
 
-    Options from the command line are left out. An option counts as being in the message if the message contains the
-    option's name or its quoted value. If the value is a path, it is also recognized without quotes.
+    The note omits options that were set on the command line. The message mentions an option if it contains the option's
+    name or its quoted value. If the value is a path, it is also recognized without quotes.
     """
     words, notes = re.findall(r"--[\w-]+", message), []
     for option in context.command.params:

@@ -21,8 +21,8 @@ from typing import Self
 _log = logging.getLogger(__name__)
 _DEFAULT, _SHORT = 0.005, 0.00005
 _LONG_WAIT = _DEFAULT / 2
-# The number of times that the wait for the GIL is measured. One measurement is not enough: with ordinary busy workers,
-# every other wait can be long. Only a CPU-bound thread makes all waits long.
+# How many times the wait for the GIL is measured. One measurement is not enough, because ordinary busy workers can make
+# half of the waits long. Only a CPU-bound thread makes all waits long.
 _PROBES = 12
 # The seconds before the first measurement, and between later measurements. The first measurement is delayed, because
 # filling the caches at startup keeps the interpreter busy.

@@ -1,8 +1,8 @@
 """Exports the traces of `pysedna run` and `pysedna manager` if the environment names an OTLP endpoint.
 
 The OpenTelemetry SDK reads all other `OTEL_*` variables itself, such as those for headers, certificates and sampling.
-A platform might set the `OTEL_*` variables in every pod, including pods whose operator cannot export traces. That must
-not stop the operator. So if traces cannot be exported, the manager logs a warning and runs without traces.
+A platform might set the `OTEL_*` variables in every pod, even if the operator in a pod cannot export traces. Such an
+operator must still run. So if traces cannot be exported, the manager logs a warning and runs without traces.
 """
 
 import logging

@@ -1,4 +1,4 @@
-"""`Context`, the second argument of a reconcile function, with the client, caches, children, deadline and log."""
+"""`Context`: the second argument of a reconcile function. It offers the client, caches, children, deadline and log."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class Reconciling:
 class Context:
     """The second argument of a reconcile function.
 
-    Use a context only during the call that received it, including in threads that the call starts and joins.
+    Use a context only during the call that received it. Threads that the call starts and joins may use it too.
 
     The controller creates the context. To call a reconcile function in a test, create a context from a client:
 
@@ -114,8 +114,8 @@ class Context:
         Requests and watches end at the deadline. Once the reconcile is no longer allowed to act, for example because
         the manager has lost its lease, requests raise `Cancelled` or `NotLeading` and are not sent.
 
-        The next reconcile of the same key waits until the controller's caches show the writes of this client, except
-        for writes made with `delete_collection` or `raw`. Closing this client has no effect.
+        The next reconcile of the same key waits until the controller's caches show the writes of this client. It does
+        not wait for writes made with `delete_collection` or `raw`. Closing this client has no effect.
         """
         return self._attempt.client
 
@@ -253,7 +253,7 @@ class Context:
         """Return the existing children of the reconciled object, from the cache, sorted by namespace and name.
 
         The result includes children that were restored from a backup, and children that an earlier operator created
-        for this object. In ``finalize``, the result omits the children that ``--cascade=orphan`` keeps.
+        for this object. In ``finalize``, the result omits the children that ``--cascade=orphan`` has orphaned.
 
         To keep a child as it is, pass it to `apply_children`. If that child has been deleted in the meantime, it is
         not created again. If you edit the child before you pass it, your edits are written.
@@ -293,8 +293,8 @@ class Context:
             is retried after 1 s, and the delay then doubles up to one minute. If the owner's spec changes, the write
             is retried at once. Other events do not shorten the delay
         :raises OwnershipConflict: an object with the name of a child exists and does not belong to the owner
-        :raises Cancelled: you edited a child that you had read and passed it to this method, but the child has changed
-            on the server since you read it
+        :raises Cancelled: you read a child, edited it and passed it to this method, but the child has changed on the
+            server since you read it
         :raises TemporaryError: the manifest of a child changes an immutable field
         :raises ValueError: a child is listed twice, its kind or namespace is not watched, or its metadata has an
             unknown field. Also raised if this reconcile has already called this method with ``prune=True``

@@ -5,8 +5,8 @@ reconcile happens. So the test declares its controllers on a manager as usual, d
 each controller in one of two ways:
 
 - Start the manager's informers, call `wait_for_caches`, and then `run_once`.
-- Enter `stepping`. Deliver events with `SharedInformer.step`, call `Controller.tick`, and pass keys to the function
-  that `stepping` yields.
+- Enter the context manager `stepping`. Deliver events with `SharedInformer.step`, call `Controller.tick`, and pass keys
+  to the function that `stepping` yields.
 
 To replace the values of `Manager.lifespan` functions with test doubles, call `Runtime.use_stand_ins` first.
 """
@@ -36,7 +36,7 @@ class Driver:
         self._controller, self._processor = controller, controller.processor
 
     def wait_for_caches(self, timeout: float) -> None:
-        """Wait up to `timeout` seconds for each cache of the controller, except for optional kinds that are not served.
+        """Wait up to `timeout` seconds for each cache to sync. Skip optional kinds that the server does not serve.
 
         :raises InformersError: a cache cannot be filled
         """
@@ -50,11 +50,11 @@ class Driver:
     def excluded_keys(self) -> set[ObjectKey]:
         """Return the keys of the cached objects that are never reconciled because predicates drop their events.
 
-        Predicates filter events, not objects. So an object counts as excluded only if no watch queues its key, whether
-        for an event of the object itself, of a child, or of another watched object. For each cached object, this
-        method simulates three events: the add event of the initial list, a later add event, and an update event. The
-        first event alone would not be enough, because a predicate that drops only initial events delays the reconcile
-        but does not prevent it.
+        Predicates filter events, not objects. A watch may queue an object's key for an event of the object itself, of a
+        child, or of another watched object. The object counts as excluded only if none of these events queues the key.
+        For each cached object, this method simulates three events: the add event of the initial list, a later add
+        event, and an update event. The first event alone would not be enough. A predicate that drops only initial
+        events delays the reconcile, but does not prevent it.
         """
         controller = self._controller
         excluded = set() if controller.cache.is_absent() else set(controller.cache.informer.lister.keys())
@@ -73,7 +73,7 @@ class Driver:
 
         The result or the exception of the reconcile is passed on to the caller.
 
-        :param cascade: act as if the operator had seen that the deletion of the object cascades to its children
+        :param cascade: act as if the operator had observed a cascading deletion of the object
         :raises ValueError: `cascade` is set, but the controller was not added with `Manager.reconciler`, or the object
             is not being deleted
         """

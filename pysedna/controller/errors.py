@@ -93,7 +93,7 @@ class ManagerStopped(ControllerError):
 
 
 class AddressUnavailable(ControllerError):
-    """Cannot listen on `address` for health checks and metrics. `__cause__` is the OSError."""
+    """The manager cannot listen on `address` to serve health checks and metrics. `__cause__` is the OSError."""
 
     def __init__(self, address: str, reason: str) -> None:
         super().__init__(f"cannot serve health and metrics on {address}: {reason}")

@@ -50,7 +50,7 @@ class TaskContext(Context):
         self._enqueue = enqueue
 
     def enqueue(self) -> None:
-        """Request a reconcile of the task's object from the manager's controllers of that kind.
+        """Ask the manager's controllers for this kind to reconcile the task's object.
 
         This method is thread-safe, and never blocks.
         """
@@ -58,7 +58,7 @@ class TaskContext(Context):
 
 
 class _RunningTaskContext(TaskContext):
-    """The context that `ObjectTasks` creates for a task, from the `Attempt` that holds the task's state.
+    """The context of a running task. `ObjectTasks` creates it from the `Attempt` that holds the task's state.
 
     The constructor skips the argument validation of `TaskContext`, because the `Attempt` already exists.
     """
@@ -155,7 +155,7 @@ class ObjectTasks:
         return None
 
     def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
-        """Stop the tasks whose keys move to another replica, and return the keys of those that are still running.
+        """Stop the tasks whose keys move to another replica. Return the keys of the tasks that have not ended yet.
 
         See `Stateful`.
         """

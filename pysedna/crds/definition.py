@@ -25,8 +25,8 @@ _SCALE = (
     ("statusReplicasPath", (".status.",), "integer"),
     ("labelSelectorPath", (".spec.", ".status."), "string"),
 )
-# The size above which descriptions are removed from the schemas. `kubectl apply` copies a CRD into an annotation, and
-# annotations are limited to 262,144 bytes.
+# If the schemas exceed this size, descriptions are removed from them. The reason is that `kubectl apply` copies a CRD
+# into an annotation, and annotations are limited to 262,144 bytes.
 _SCHEMA_BYTES = 200_000
 
 
@@ -205,9 +205,9 @@ def _add_version(spec: Json, definition: Mapping[str, Any]) -> None:
 def _root_schema(described: Json, kind: str, namespaced: bool) -> Json:
     """Return the schema of a whole object.
 
-    The API server controls the metadata and creates objects without a status. So TypeError is raised if the class
-    requires a status, or a metadata field that some objects lack. TypeError is also raised if the class or its metadata
-    forbids unknown fields.
+    The API server controls the metadata and creates objects without a status. So this function raises TypeError if the
+    class requires a status, or if it requires a metadata field that not every object has. It also raises TypeError if
+    the class or its metadata forbids unknown fields.
     """
     if "properties" not in described:
         raise TypeError(f"{kind}: expected a class with fields, such as a CustomResource")
@@ -255,7 +255,7 @@ def _children(schema: Json) -> list[Json]:
 
 
 def _column(title: str, path: str, schema: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a printer column with the type of the field at `path`, or with the type string if `path` has a filter."""
+    """Return a printer column. Its type is the type of the field at `path`, or "string" if `path` contains a filter."""
     if not path.startswith("."):
         raise ValueError(f"column {title!r}: expected a path such as '.spec.size', got {path!r}")
     field = _field(schema, path, f"column {title!r}") if re.fullmatch(_PLAIN_PATH, path) else {}

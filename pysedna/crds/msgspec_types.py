@@ -88,7 +88,7 @@ def _field_hints(cls: type) -> list[tuple[str, Any]]:
 
 
 def _undecodable_field(type_: Any, seen: tuple[Any, ...]) -> str:
-    """Return the path, within a type, of the field whose type msgspec does not support."""
+    """Search `type_` for a field that msgspec cannot decode, and return the path of that field."""
     if isinstance(type_, type):
         parts = [(f".{name}", hint) for name, hint in get_type_hints(type_, include_extras=True).items()]
     else:

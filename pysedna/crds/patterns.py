@@ -24,9 +24,9 @@ _TOKEN = re.compile(
     r"| \[(?P<negated>\^)?\]?(\[:\^?\w+:\]|\\.|[^]\\])*\]",
     re.VERBOSE | re.DOTALL,
 )
-# The test characters with which RE2 is compared to the decoder's regex engine. They are all ASCII characters, three
-# non-ASCII characters (a space, a digit and a letter), and two letters that match a case-insensitive "i" in Python but
-# not in RE2.
+# The test characters with which RE2 is compared to the decoder's regex engine. The set has the 128 ASCII characters and
+# three non-ASCII characters (a space, a digit and a letter). It also has two letters that match a case-insensitive "i"
+# in Python but not in RE2.
 _PROBES = "".join(map(chr, range(128))) + "\xa0\u0663\xe9\u0130\u0131"
 _MEMORY = 1 << 27  # RE2's memory limit in bytes; its default is too small for valid patterns such as \pL{1,1000}
 

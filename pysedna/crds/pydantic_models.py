@@ -31,7 +31,7 @@ def json_schema(model: type[BaseModel]) -> Json:
 
 
 class _Generator(GenerateJsonSchema):
-    """A schema generator that keeps information which pydantic normally leaves out of its schemas."""
+    """A schema generator that keeps some details. pydantic normally leaves these details out of its schemas."""
 
     def handle_invalid_for_json_schema(self, schema: Any, error_info: str) -> Json:
         return {_PROBLEM: error_info}

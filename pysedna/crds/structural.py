@@ -139,8 +139,8 @@ def _convert_constraints(schema: Json, path: str) -> None:
             schema[limit] = stricter(schema[flag], schema.get(limit, schema[flag]))
             schema[flag] = schema[limit] == schema[flag]
     if "format" in schema and schema.get("type") == "string":
-        # kube-apiserver 1.34 wrongly accepts a list for a string field that has a format. No list can have at least 1
-        # and at most 0 items, so these limits make the API server reject every list.
+        # kube-apiserver 1.34 wrongly accepts a list for a string field that has a format. So we require at least 1 item
+        # and at most 0 items. No list meets both limits, and the API server therefore rejects every list.
         schema |= {"minItems": 1, "maxItems": 0}
     if "multipleOf" in schema and schema.get("type") == "number":
         raise TypeError(f"{path}: the API server rounds when it checks multiple_of on a float; use an integer")

@@ -1,8 +1,8 @@
 """Finds mistakes in manifests and reports their line numbers. No cluster is needed.
 
-Manifests are read as kubectl reads them (see `informers.yaml`). Each object is first checked against the rules of an
-API server on which the CRDs of Sedna and its plug-ins are installed, and then against the rules of the object's
-controller. Other custom resources are not checked.
+Manifests are read as kubectl reads them (see `informers.yaml`). Each object is first checked by an in-memory API server
+that has the CRDs of Sedna and its plug-ins. The object is then checked against the rules of its controller. Other
+custom resources are not checked.
 """
 
 from __future__ import annotations
@@ -109,7 +109,7 @@ class Validator:
             yield "spec.nodeName", f'Invalid value: "{node}": {rule}'
 
     def _host_path_problems(self, job: Json) -> FieldErrors:
-        """Yield an error for each host path in the spec of a job that the manager would reject."""
+        """Check the host paths in a job's spec, and yield an error for each path that the manager does not allow."""
         for field, value in _fields(job["spec"], "spec"):
             if (
                 field.endswith(".hostPath.path")
@@ -148,7 +148,7 @@ class Validator:
             return
         if namespaced:
             metadata = {"namespace": "default", **metadata}
-        # With the field validation "Strict", the API server reports an unknown field and none of the other mistakes.
+        # With fieldValidation=Strict, an unknown field makes the API server report that field and no other mistakes.
         # To find the other mistakes, we send the object a second time with "Ignore".
         for validation in ("Strict", "Ignore"):
             try:

@@ -154,9 +154,9 @@ class Reporter:
 
     The class is thread-safe. If your program forks, create the Reporter after the fork.
 
-    The methods that report never block or raise: problems are logged instead. A report is retried until the local
-    controller accepts or rejects it. A new report replaces any progress report that has not been sent yet. If more
-    than 100 reports are waiting to be sent, the oldest report is dropped.
+    The reporting methods never block or raise an exception. They log problems instead. A report is retried until the
+    local controller accepts or rejects it. A new report replaces any progress report that has not been sent yet. If
+    more than 100 reports are waiting to be sent, the oldest report is dropped.
 
     :param kind: the kind of the worker's job or service, such as "FederatedLearningJob".
     :param interval: the seconds between two attempts to send a report, and between two progress reports.
@@ -379,7 +379,8 @@ class InferenceCounters:
 
         :param examples: how many examples were answered. By default 1, or the number of items if `hard` is an array.
         :param hard: how many of the examples were hard examples, which the cloud worker should answer.
-        :param cloud_unreachable: how many hard examples the edge worker answered because the cloud worker did not.
+        :param cloud_unreachable: how many hard examples the edge worker had to answer itself, because the cloud worker
+            did not answer.
         """
         try:
             examples = len(_counts(hard)) if examples is None else sum(_counts(examples))

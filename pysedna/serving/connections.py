@@ -47,8 +47,8 @@ class Limits:
     grace_seconds: float = 1.0
     """How long a connection that is neither active nor idle is safe from being closed to make room for a new one.
 
-    This grace period lets a burst of legitimate clients be served in turn. For a while after a connection has been
-    closed to make room, only a tenth of this time applies, so that the listen queue keeps moving during a flood of
+    This grace period lets a burst of legitimate clients be served in turn. After the server has closed a connection to
+    make room, it shortens the grace period to a tenth for a while. This keeps the listen queue moving during a flood of
     connections.
     """
 
@@ -127,8 +127,8 @@ class Connections(Generic[C]):
     def send(self, connection: C, size: int, now: float) -> list[C]:
         """Start sending a response of `size` bytes, and return the connections to close in order to free memory.
 
-        At most one eighth of `buffered_bytes` is counted for a response. Otherwise a response that is larger than the
-        limit would get its own connection closed.
+        A response counts as at most one eighth of `Limits.buffered_bytes`. Otherwise a single large response could
+        exceed that limit, and the server would close the connection instead of sending the response.
         """
         self.enter(connection, Phase.SENDING, now)
         if state := self._states.get(connection):
@@ -138,7 +138,7 @@ class Connections(Generic[C]):
     def charge(self, connection: C, size: int) -> list[C]:
         """Add `size` to the buffered bytes of a connection, and return the connections to close.
 
-        While the total exceeds the limit, the connection with the most buffered bytes is evicted.
+        While the total exceeds `Limits.buffered_bytes`, the connection with the most buffered bytes is evicted.
         """
         if state := self._states.get(connection):
             state.size += size
@@ -157,7 +157,7 @@ class Connections(Generic[C]):
     def should_pause(self, connection: C) -> bool:
         """Return whether to pause reading the body of this connection's request, because memory is getting short.
 
-        The pause lets a connection that has already buffered more data finish its request within the memory limit.
+        During the pause, another connection that has buffered more data can finish its request within the memory limit.
         """
         state, limit = self._states.get(connection), self._limits.buffered_bytes
         if state is None or self._size <= limit // 2 or state.size <= limit // 128:
@@ -167,9 +167,9 @@ class Connections(Generic[C]):
     def make_room(self, now: float) -> list[C]:
         """If the server is full, return a connection to close so that a new connection can be accepted.
 
-        Only a waiting connection (one that is neither active nor idle) is closed. Of the IP address with the most
-        waiting connections, the connection that has waited longest is chosen. The returned list is empty if there is no
-        waiting connection, or if the chosen connection has not yet waited for its grace period.
+        Only a waiting connection (one that is neither active nor idle) is closed. This method finds the IP address with
+        the most waiting connections, and chooses that address's longest-waiting connection. The returned list is empty
+        if there is no waiting connection, or if the chosen connection is still within its grace period.
         """
         waiting, grace = self._waiting, self._limits.grace_seconds
         if not self.full() or not waiting:

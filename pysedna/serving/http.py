@@ -36,19 +36,20 @@ from workqueue.fork import after_fork, disown_socket
 from workqueue.rate_limiters import BucketRateLimiter
 
 Handler = Callable[[web.BaseRequest, bytes], Awaitable[web.StreamResponse]]
-"""A function that answers a request, given its body. Until the handler calls `activate`, it may be cancelled."""
+"""A function that answers a request, given its body. The server may cancel the handler until it calls `activate`."""
 
 _POLL = 0.01  # seconds between checks while the server is full or is stopping
-# The maximum seconds for which reading a large body is paused until other connections free memory. The pause is
-# limited, because a stalled client might not free its memory.
+# When memory is short, the server pauses reading a large body for at most this many seconds. The pause is limited,
+# because the connection that holds the memory may have stalled and might not free it.
 _MAX_PAUSE = 3.0
 _ACCEPT_BATCH = 64
 _BUFFER = 16 << 10  # bytes; one TLS record
 _LINE_COST = 300  # bytes of memory for a parsed header or chunk, apart from its text
-# A byte of a header is counted this many times, because aiohttp keeps headers both as bytes and as text, and the text
-# takes up to two bytes per character.
+# Each byte of a header counts this many times towards the memory limit. aiohttp keeps headers both as bytes and as
+# text, and the text takes up to two bytes per character.
 _HEADER_COPIES = 3
-# A byte that follows a malformed chunk is counted this many times, because aiohttp queues errors that quote such input.
+# Each byte after a malformed chunk counts this many times towards the memory limit. aiohttp queues errors that contain
+# copies of these bytes.
 _ERROR_COPIES = 16
 _MALFORMED = (HttpProcessingError, web.RequestPayloadError)
 
@@ -89,10 +90,10 @@ class HttpServer:
 
     :param name: the name of the thread
     :param tls: returns the TLS context for a new connection
-    :param error_response: builds the response to a request that exceeds a limit, from a status and a message
+    :param error_response: takes a status and a message, and builds the response for a request that exceeds a limit
     :param on_stop: called on the event loop after the server has stopped listening; use it to end streaming responses
-    :param cancel_active: whether a client's disconnect also cancels a handler that has already called `activate`.
-        Before that call, a disconnect always cancels the handler
+    :param cancel_active: whether a handler is cancelled when its client disconnects, even after the handler has called
+        `activate`. Before that call, a disconnect always cancels the handler
     """
 
     def __init__(
@@ -195,7 +196,7 @@ class HttpServer:
         self._loop.call_later(self._limits.request_seconds / 10, self._expire)
 
     def _discard(self, size: int) -> None:
-        """Add up the bytes that closed connections have left behind, and collect garbage once the sum is large.
+        """Count the bytes that closed connections have left in memory. Run the garbage collector if the sum is large.
 
         After a parse error or a cancelled handler, reference cycles keep the received data alive. Python schedules
         garbage collection by the number of objects, not by their size, so hundreds of megabytes could pile up.

@@ -1,8 +1,8 @@
-"""Checks that the RBAC permissions that a manager declares cover the requests that the manager sends.
+"""Checks that a manager declares RBAC permissions for all the requests that it sends.
 
-A request that lacks a permission is recorded and then sent anyway. Rejecting the request would hide other missing
-permissions: the reconcile would be retried or would catch the error, and might never send its later requests. Because
-nothing is rejected, a test fails only once, and the failure lists all the declarations that are missing.
+If the manager lacks the permission for a request, the request is recorded and then sent anyway. Rejecting the request
+would hide other missing permissions: the reconcile would be retried or would catch the error, and might never send its
+later requests. Because nothing is rejected, a test fails only once, and the failure lists all missing declarations.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class Access(NamedTuple):
 
 
 class Grant(NamedTuple):
-    """The check with which the API server prevents privilege escalation when a role is written or bound.
+    """The check that the API server makes to prevent privilege escalation when a user writes or binds a role.
 
     The user needs either the permission `verb` ("escalate" or "bind") on the role, or all of the role's `rules`.
     """

@@ -36,15 +36,15 @@ def reconcile_once(
     :param client: the client to use, such as a `FakeClient` that contains the object
     :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
     :param name: the name of the controller, if `setup` adds several controllers
-    :param cascade: act as an operator that was running when the object was deleted, and has seen that the deletion
-        cascades to the children. Without this option, the operator does not know the deletion policy, and keeps the
-        children that are outside the object's namespace
+    :param cascade: pretend that the operator was running when the object was deleted, and therefore knows that the
+        deletion cascades to the children. Without this option, the operator does not know the deletion policy, and
+        keeps the children that are outside the object's namespace
     :param lifespans: replacements for functions that were added with `Manager.lifespan`. Each key is such a function,
         which is then not run. Its value is used in place of the resource that the function would provide
     :param rbac: check the requests against `pysedna.controller.Manager.permissions`
     :raises AssertionError: a permission is missing; the message shows the line to add to `setup`
     :raises ValueError: `name` does not select exactly one controller, or `key` is not valid for the controller's kind.
-        Also raised if `cascade` is set although the object is not being deleted, or although the controller was not
+        Also raised if `cascade` is set in one of two cases: the object is not being deleted, or the controller was not
         added with `Manager.reconciler`
     """
     __tracebackhide__ = True

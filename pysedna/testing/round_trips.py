@@ -1,4 +1,4 @@
-"""`assert_round_trips`: searches for an object that the conversions of a kind do not preserve."""
+"""`assert_round_trips`: searches for an object that changes when it is converted to another API version and back."""
 
 from __future__ import annotations
 

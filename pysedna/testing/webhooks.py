@@ -60,8 +60,9 @@ def local_webhooks(
         for these CRDs. A CRD with conversions needs a real control plane, and its objects can be converted only within
         the block
     :param client: a client that may write webhook configurations and Leases; by default the manager's client
-    :param keep: leave the webhook configurations in place after the block. Because the webhook server has stopped by
-        then, writes that match the configurations fail until the next call of this function replaces them
+    :param keep: leave the webhook configurations in place after the block. The webhook server still stops, so every
+        write that needs one of the webhooks then fails, until the next call of this function replaces the
+        configurations
     :param lifespans: replacements for functions that were added with `Manager.lifespan`. Each key is such a function,
         which is then not run. Its value is used in place of the resource that the function would provide
     :raises ApiError: a webhook configuration or a CRD is rejected

@@ -1,10 +1,11 @@
 """Access to BPF maps and programs through the system's libbpf. If libbpf is missing, using them raises `BpfError`.
 
-`maps` implements the hash map that the priorities are written to, and `initializer` opens or creates this map.
-`evaluator` makes the kernel follow the map, provided that the kernel has the necessary hook. `kills` reports OOM kills,
-and `capabilities` detects which of these features work on this machine.
+The module `maps` implements the hash map that holds the priorities, and the module `initializer` opens or creates this
+map. The module `evaluator` makes the kernel choose OOM victims by these priorities, if the kernel has the necessary
+hook. The module `kills` reports OOM kills, and the module `capabilities` detects which features work on this machine.
 
-The source of the BPF programs is in the `*.bpf.c` files. The programs are shipped compiled, and `objects` loads them.
+The source of the BPF programs is in the `*.bpf.c` files. The programs are shipped compiled, and the module `objects`
+loads them.
 """
 
 from qrm.bpf.capabilities import Capabilities, Capability, probe

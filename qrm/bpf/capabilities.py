@@ -42,7 +42,7 @@ class Capabilities:
     maps: Capability
     """Whether this process can create BPF maps."""
     pins: Capability
-    """Whether this process can open the pinned BPF map of priorities, or pin a new map in its place."""
+    """Whether this process can open the pinned BPF map of priorities, or can pin a new map at the map's path."""
     evaluator: Capability
     """Whether the kernel can choose OOM victims by the priorities in the BPF map.
 

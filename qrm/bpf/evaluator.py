@@ -1,11 +1,11 @@
-"""Load the evaluator (`evaluator.bpf.c`), a BPF program that makes the kernel kill in the order of the priorities.
+"""Load the evaluator (`evaluator.bpf.c`), a BPF program that makes the kernel kill low-priority processes first.
 
 The evaluator needs a kernel hook. ByteDance's kernels call `bpf_oom_evaluate_task(task, oc)` for each process that
-could be killed. A program attached to this hook decides whether the process replaces the victim chosen so far. The
-evaluator chooses the process whose container has the lower priority in the map. If the priorities are equal, it chooses
-the process that the kernel would choose. Pods with the highest priority, 300, are therefore killed after all other
-pods. Processes without a map entry are killed last of all. Mainline Linux has no such hook, but a kernel module can add
-it.
+could be killed. A program that is attached to this hook compares that process with the victim chosen so far, and keeps
+one of the two as the victim. The evaluator keeps the process whose container has the lower priority in the BPF map. If
+the priorities are equal, it keeps the process that the kernel would choose. Pods with the highest priority, 300, are
+therefore killed after all other pods. Processes without a map entry are killed last of all. Mainline Linux has no such
+hook, but a kernel module can add it.
 """
 
 from __future__ import annotations
@@ -39,8 +39,8 @@ def attach_evaluator(priorities: HashMap) -> BpfObject:
 
     The program stays attached until the returned object is closed.
 
-    :raises BpfError: the kernel has no hook or rejects the program, or another program already uses the map (only a
-        process with CAP_SYS_ADMIN can detect such a program)
+    :raises BpfError: the kernel has no hook or rejects the program. The error is also raised if another program already
+        uses the map, but only a process with CAP_SYS_ADMIN can detect that case.
     """
     if others := users(priorities):
         raise BpfError(errno.EBUSY, f"attach to {HOOK}: the program {others[0]!r} uses the map already")

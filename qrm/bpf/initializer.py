@@ -3,9 +3,9 @@
 The evaluator is our BPF program that chooses OOM victims by their priority in the map.
 
 How the map is obtained depends on the kernel, and on whether other software controls the kernel's OOM policy. So, as in
-Katalyst, users can register init functions that provide the map. An init function that loads a custom OOM policy
-returns the map that this policy reads. For a policy in a BPF object file, register the path of the file instead of a
-function. The registered functions and files are called sources.
+Katalyst, users can register init functions that provide the map. For example, an init function can load a custom OOM
+policy and return the policy's map. If the policy is in a BPF object file, you can register the path of the file instead
+of a function. The registered functions and files are called sources.
 """
 
 from __future__ import annotations
@@ -44,9 +44,9 @@ class MapConfig:
 InitFunction = Callable[[MapConfig], HashMap | None]
 """A function that returns the map of priorities, or None if the function does not apply to this machine.
 
-The map must have `u64` keys and `s64` values. The caller takes ownership of the map, and pins it at `config.path` if
-nothing is pinned there. The function may be slow, and may raise any exception. It is called again if the pinned file at
-`config.path` is removed.
+The map must have `u64` keys and `s64` values. `MapInitializer` takes ownership of the map, and pins it at `config.path`
+if nothing is pinned there. The function may be slow, and may raise any exception. It is called again if the pinned file
+at `config.path` is removed.
 """
 
 
@@ -87,10 +87,10 @@ class InitRegistry:
     def register(self, name: str, source: InitFunction | str | os.PathLike[str], *, order: int = 0) -> None:
         """Register a function or object file that provides the map. Replace any registration with the same name.
 
-        An object file must define a hash map `oom_priority` from `__u64` to `__s64`, which is replaced with the pinned
-        map. The file's programs then choose the OOM victims instead of our own program, `evaluator.bpf.c`. Each program
-        is attached to the hook that its section name specifies. If attaching fails, no program is attached, and
-        `MapStatus.evaluator` contains the reason.
+        An object file must define a hash map `oom_priority` from `__u64` to `__s64`. When the file is loaded, the
+        pinned map takes the place of `oom_priority`. The file's programs then choose the OOM victims, and our own
+        program (`evaluator.bpf.c`) is not used. The section name of each program specifies the hook to attach it to. If
+        attaching fails, no program is attached, and `MapStatus.evaluator` contains the reason.
 
         :param name: identifies the source
         :param source: a function that opens or creates the map for a `MapConfig`, or the path of a BPF object file
@@ -112,12 +112,15 @@ class InitRegistry:
 
 _registry = InitRegistry()
 register_init = _registry.register
-"""Register a way to get the map in the registry that `MapInitializer` uses by default. See `InitRegistry.register`."""
+"""Register an init function or a BPF object file in the default registry. See `InitRegistry.register`.
+
+`MapInitializer` uses this registry unless it is given another one.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class MapStatus:
-    """Whether the map is available and the BPF program that reads the map is attached, with the reason if not."""
+    """Says whether the map is available, whether its BPF program is attached, and otherwise why not."""
 
     source: str = ""
     """The name of the registered function or object file that provided the map; empty if there is no map."""
@@ -132,12 +135,13 @@ class MapInitializer:
 
     `start` returns immediately, and `current` raises `BpfError` until the map is available.
 
-    Call `current` and `close` from one thread at a time, because both may close a map that `current` returned before.
+    Call `current` and `close` from one thread at a time. Both methods may close a map that an earlier call of `current`
+    returned.
 
     :param config: where the map is pinned, and its size; None for the defaults
     :param registry: the functions and object files that may provide the map
-    :param attach: a function that attaches a program which reads the map. The program stays attached until the
-        function's result is closed. If a registered object file provides the map, that file's programs are attached
+    :param attach: a function that takes the map and attaches a BPF program to read it. The program stays attached until
+        the returned object is closed. If a registered object file provides the map, that file's programs are attached
         instead.
     """
 
@@ -169,11 +173,13 @@ class MapInitializer:
             return MapStatus(self._source, "" if self._map else self._problem, self._program_problem)
 
     def start(self) -> None:
-        """Start a thread that calls the registered init functions now, and then every 5 s until one returns a map."""
+        """Start a thread that tries the registered init functions at once, and every 5 s until it has a map."""
         self._thread.start()
 
     def current(self) -> HashMap:
-        """Return the currently pinned map without blocking. If a different map has been pinned since, return that map.
+        """Return the pinned map without blocking.
+
+        If the pin has been replaced since the last call, the new map is returned.
 
         :raises BpfError: there is no map (yet); the message says why
         """

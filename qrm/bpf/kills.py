@@ -1,7 +1,7 @@
 """`KillObserver`: reports each process that the kernel kills because memory ran out, within milliseconds.
 
 The BPF program `kills.bpf.c` runs on the tracepoint `mark_victim`, and immediately reports which process was killed.
-The kernel log adds which memory limit was reached. Where BPF is not available, the kernel log is used on its own.
+The kernel log also says which memory limit was reached. Where BPF is not available, only the kernel log is used.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class KillObserver:
 
     def __init__(self) -> None:
         self.problems: tuple[str, ...] = ()
-        """The reasons why the BPF program or the kernel log is unavailable. Reports may then be late or incomplete."""
+        """Why the BPF program or the kernel log is unavailable. Reports of kills may then be late or incomplete."""
         self.local_ids = os.stat("/proc/self/ns/pid").st_ino == _HOST_PID_NAMESPACE
         """Whether the process IDs that the kernel reports are valid in this process's PID namespace.
 
@@ -78,7 +78,7 @@ class KillObserver:
             raise BpfError(errno.EPERM, f"cannot observe kills: {'; '.join(self.problems)}")
 
     def fileno(self) -> int:
-        """Return a file descriptor that becomes readable when there may be something to `read`."""
+        """Return a file descriptor that becomes readable when `read` might have kills to return."""
         source = self._ring or self._log
         return source.fileno() if source else -1
 
@@ -88,12 +88,12 @@ class KillObserver:
         return source.read() if source else []
 
     def complete(self, kills: Sequence[Kill]) -> Sequence[Kill]:
-        """Return the kills with the details from the kernel log added.
+        """Return the kills, completed with the details from the kernel log.
 
         React to the kills before calling this method. Reading a long log takes several milliseconds, during which the
         kernel may kill again.
 
-        :param kills: as `wait` or `read` returned them
+        :param kills: the result of `wait` or `read`
         """
         if self._ring is None or self._log is None:
             return kills
@@ -174,8 +174,8 @@ class KillLog:
         kills = []
         for line in lines:
             if reason := self._REASON.search(line):
-                # The kernel logs this line, with the reason, before it kills. It logs at most ten such lines in five
-                # seconds, so some kills have no reason.
+                # Before a kill, the kernel logs this line with the reason. It logs at most ten such lines in five
+                # seconds, so the reason for some kills is unknown.
                 pid = int(reason["pid"])
                 limit = reason["limit"] or ("/" if reason["constraint"] == "NONE" else "")
                 self._reasons[pid] = Kill(pid, reason["command"], None, reason["cgroup"], limit)
@@ -214,7 +214,7 @@ class _KernelLog:
                 lines.append(os.read(self._fd, 8192).decode(errors="replace"))
             except BlockingIOError:
                 return self._kills.add(lines)
-            except BrokenPipeError:  # lines were overwritten before they were read; continue with the oldest
+            except BrokenPipeError:  # unread lines were overwritten; continue with the oldest line that remains
                 continue
 
     def close(self) -> None:

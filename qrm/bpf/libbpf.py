@@ -1,6 +1,7 @@
 """Call the system's libbpf 1.x, and raise errors that suggest a remedy.
 
-The library is loaded at the first call, so the rest of `qrm` works without it. `maps` and `objects` use this module.
+The library is loaded at the first call, so the rest of `qrm` works without it. The modules `maps` and `objects` call
+libbpf through this module.
 """
 
 from __future__ import annotations
@@ -81,7 +82,9 @@ _warnings = _Warnings()
 
 @cache
 def library() -> ctypes.CDLL:
-    """Load and return libbpf. Call its functions directly only if they cannot fail, and use `call` otherwise.
+    """Load and return libbpf.
+
+    Call a function of the library directly only if that function cannot fail. Use `call` for all other functions.
 
     :raises BpfError: libbpf is not installed; `errno` is ENOSYS
     """
@@ -102,8 +105,8 @@ def call(function: str, *arguments: object, attempt: str, remedies: Mapping[int,
 
     The function must signal failure by returning a negative errno or a null pointer.
 
-    :param attempt: a description of the operation, with which the error message starts
-    :param remedies: advice for the error message, by errno; it overrides the general advice in `_REMEDIES`
+    :param attempt: a description of the operation. The error message starts with this text.
+    :param remedies: {errno: advice to put in the error message}. This advice overrides the defaults in `_REMEDIES`.
     :raises BpfError: the call failed; the message contains the advice, or libbpf's last warnings if there is no advice
     """
     _warnings.lines = ()

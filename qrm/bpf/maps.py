@@ -1,4 +1,4 @@
-"""`HashMap`: a hash map in the kernel that other processes and BPF programs share.
+"""`HashMap`: a hash map in the kernel, which this process shares with other processes and with BPF programs.
 
 The map exists as long as a file descriptor, a program or a pin refers to it. A pin is a path on a BPF file system,
 usually below `/sys/fs/bpf`. Pins do not survive a reboot.
@@ -84,13 +84,13 @@ class HashMap:
 
     Every method may raise `BpfError`. Keys and values that do not fit their type raise `OverflowError`.
 
-    :param fd: the file descriptor of a map, which `close` closes
+    :param fd: the file descriptor of a map. The method `close` closes this descriptor.
     :param what: how error messages refer to the map
     :raises BpfError: the map has another type, or keys or values of another size
     """
 
     def __init__(self, fd: int, *, what: str = "the map") -> None:
-        """Take ownership of `fd`, which is closed if this constructor raises. See also `create` and `open_pinned`."""
+        """Take ownership of `fd`. If this constructor raises, it closes `fd`. See also `create` and `open_pinned`."""
         self._fd = fd
         # The lock keeps `close` from running during a libbpf call. Otherwise the call could act on an unrelated file
         # that has reused the number of the closed descriptor.
@@ -208,7 +208,9 @@ class HashMap:
         return self._found("bpf_map_delete_elem", byref(_KEY.one(key)), attempt="delete an entry")
 
     def update_batch(self, entries: Mapping[int, int]) -> None:
-        """Write many entries in the given order with one system call, or one by one before Linux 5.6.
+        """Write many entries in the given order.
+
+        This takes a single system call. Before Linux 5.6, the entries are written one by one.
 
         If this method raises, the first entries may already have been written.
 
@@ -266,8 +268,8 @@ class HashMap:
     def _read_one_by_one(self) -> dict[int, int]:
         """Read all entries without batch operations, which do not exist before Linux 5.6.
 
-        The kernel restarts the iteration if another process deletes the current key, which could go on forever. The
-        number of steps is therefore limited.
+        If another process deletes the current key, the kernel restarts the iteration from the beginning. Such restarts
+        could go on forever, so this method limits the number of steps.
         """
         found: dict[int, int] = {}
         previous, key = None, _KEY.scalar()

@@ -43,7 +43,7 @@ class BpfObject:
             self._undo = undo.pop_all()
 
     def attach(self) -> None:
-        """Attach each program to the hook that its section name specifies. If attaching fails, close this object."""
+        """Attach each program to the hook in the program's section name. If attaching fails, close this object."""
         try:
             for name, program in self._programs().items():
                 link = call("bpf_program__attach", program, attempt=f"attach the program {name!r} of {self._path.name}")
@@ -63,7 +63,7 @@ class BpfObject:
         return ring
 
     def close(self) -> None:
-        """Detach the programs, and free everything but the maps that were passed in."""
+        """Detach the programs and free all resources. The maps that were passed to the constructor stay open."""
         self._undo.close()
 
     def __enter__(self) -> Self:

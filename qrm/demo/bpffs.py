@@ -13,7 +13,7 @@ from contextlib import contextmanager
 
 from qrm.errors import BpfError
 
-_FSOPEN, _FSCONFIG, _FSMOUNT = 430, 431, 432  # numbers of system calls, which glibc wraps only since 2.36
+_FSOPEN, _FSCONFIG, _FSMOUNT = 430, 431, 432  # system call numbers; glibc has no wrappers for these calls before 2.36
 _CLOEXEC, _FSCONFIG_CMD_CREATE = 1, 6
 _REMEDIES = {
     errno.EPERM: "this needs CAP_SYS_ADMIN, so run it as root, outside of a container",

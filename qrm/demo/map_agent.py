@@ -1,8 +1,9 @@
 """The agent of the demo, as a process: `python -m qrm.demo.map_agent PODS_FILE PIN CGROUP`.
 
-It runs the same `Agent` as `pysedna qrm --backend map`, with two differences that keep it from affecting the machine.
-It looks for containers only below CGROUP, and it attaches no BPF program, so the kernel does not act on its map. It
-prints "ready" once the map contains the priorities of the pods, and runs until its standard input is closed.
+This script runs the same `Agent` as `pysedna qrm --backend map`. Two differences keep the script from affecting the
+machine. First, it looks for containers only below CGROUP. Second, it attaches no BPF program, so the kernel ignores its
+map. The script prints "ready" once the map contains the priorities of the pods, and runs until its standard input is
+closed.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ _TIMEOUT = 30.0
 
 
 def main() -> None:
-    """Run the agent. If it cannot write the priorities, exit with the reason."""
+    """Run the agent. If the agent cannot write the priorities, exit with an error message."""
     pods_file, pin, cgroup = sys.argv[1:]
     maps = MapInitializer(MapConfig(path=pin, name="qrm_demo"), attach=lambda _: contextlib.ExitStack())
     maps.attempt()

@@ -1,7 +1,8 @@
 """A script that allocates memory for the demo.
 
-It first allocates the number of MiB given as its first argument. For each line "MIB SECONDS" on its standard input, it
-then allocates MIB more over that many seconds. It is started with `python -I -S`, which keeps the interpreter small.
+The script's first argument says how many MiB to allocate at the start. The script then reads lines of the form
+"MIB SECONDS" from its standard input. For each line, it allocates another MIB mebibytes, spread over SECONDS seconds.
+The script is started with `python -I -S`, which keeps the interpreter small.
 """
 
 import sys

@@ -113,7 +113,7 @@ class Sandbox:
 
 @contextlib.contextmanager
 def temporary_cgroup(hierarchy: str) -> Iterator[str]:
-    """Yield an unused path below `hierarchy`, at which the caller creates a cgroup.
+    """Yield an unused path below `hierarchy`. The caller is expected to create a cgroup at that path.
 
     The cgroup is removed with everything in it when the `with` block ends, or when this process is killed.
     """
@@ -126,7 +126,7 @@ def temporary_cgroup(hierarchy: str) -> Iterator[str]:
 
 
 def annotations_for(priority: int) -> Mapping[str, str]:
-    """Return the annotations of a pod that asks for this priority, at the QoS level that allows it."""
+    """Return pod annotations that request this priority, together with a QoS level that allows the priority."""
     level = next((level for level in QoSLevel if priority in level.band), QoSLevel.SHARED)
     return {LEVEL_KEY: level.value, ENHANCEMENT_KEY: json.dumps({PRIORITY_KEY: priority})}
 
@@ -138,7 +138,7 @@ def _create(root: Path, limit: int) -> None:
         control.write_text("+memory")
     root.mkdir()
     (root / ("memory.max" if unified else "memory.limit_in_bytes")).write_text(str(limit))
-    # Disable swap. Swapped-out memory would not count towards the limit, so the limit would never be reached.
+    # Disable swap. Swapped-out memory does not count towards the cgroup's memory limit, which would never be reached.
     swap = root / ("memory.swap.max" if unified else "memory.swappiness")
     if swap.exists():
         swap.write_text("0")
@@ -147,7 +147,7 @@ def _create(root: Path, limit: int) -> None:
 
 
 def _python(script: str, *arguments: str, cgroup: str | None = None) -> subprocess.Popen[bytes]:
-    """Start a script of this directory, in a session of its own so that Ctrl-C does not reach it."""
+    """Start a script from this directory. The script gets its own session, so that Ctrl-C does not reach it."""
     command = [sys.executable, "-I", "-S", str(Path(__file__).with_name(script)), *arguments]
     if cgroup:  # join the cgroup before Python starts, so that all of the script's memory is charged to the cgroup
         command = ["/bin/sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', cgroup, *command]

@@ -1,6 +1,7 @@
-"""The demo: four small programs share 200 MiB. Linux chooses OOM victims first without and then with priorities.
+"""The first two parts of the demo, in which four small programs share 200 MiB and the memory runs out.
 
-`pinned_map` has the third part, which shows the priorities in a BPF map.
+In the first part, Linux chooses the OOM victims without priorities. In the second part, it follows the priorities. The
+module `pinned_map` has the third part, which shows the priorities in a BPF map.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ hook bpf_oom_evaluate_task."""
 _ORDINALS = ("first", "second", "third", "last")
 _FRAME = 0.1
 _LARGEST_STEP = 10
-"""The most MiB that the program "web shop" allocates per frame. This is less than the memory that one kill frees."""
+"""The most MiB that the program "web shop" allocates between two display updates. One kill frees more than this."""
 _TIMEOUT = 60.0
 
 
@@ -73,7 +74,7 @@ _DAYS = (
 def run(console: Console, *, seconds: float = 20.0) -> int:
     """Run the demo, check the outcome of each step, and return the exit code: 0 if all parts worked, otherwise 1.
 
-    The demo needs Linux and root. It changes nothing outside its own cgroups and its own BPF file system, which are
+    The demo needs Linux and root. It changes nothing outside its own cgroups and its own BPF file system. Both are
     removed no matter how the demo ends. The demo shows two backends, `oom_score_adj` and the BPF map. If one backend
     cannot run on this machine, the demo prints the reason and continues.
 
@@ -127,8 +128,8 @@ def _play(day: _Day, console: Console, seconds: float) -> None:
         end = time.monotonic() + _TIMEOUT
         while _SHOP not in killed and box.used(_SHOP) < _SHOP_NEEDS:
             view(_rows(day, box, killed), note)
-            # Let the shop program allocate only one step per frame. If it kept allocating while this process was
-            # paused, it could cause a second kill before `adjuster` has reacted to the first kill.
+            # Let the shop program allocate only one step per display update. Otherwise the program would keep
+            # allocating while this process is paused, and could cause a second kill before `adjuster` has reacted.
             if more := min(step, missing):
                 box.grow(_SHOP, more, _FRAME)
                 missing -= more

@@ -19,7 +19,7 @@ _EIGHTHS = " ▏▎▍▌▋▊▉"
 _COLORS = ("green", "cyan", "blue", "magenta")
 _WIDTH = 76
 _LINES = 2
-"""The number of lines reserved for the note below the chart. It is fixed so that a longer note moves nothing."""
+"""The number of lines reserved for the note below the chart, so that a longer note does not shift the layout."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +49,7 @@ def live(console: Console, title: str, limit: int) -> Iterator[View]:
 
 @contextlib.contextmanager
 def plain(console: Console, title: str, _limit: int) -> Iterator[View]:
-    """Yield a view for plain text. It prints each new line of a note, and then the memory use of the programs."""
+    """Yield a view that prints plain text: each line of the note that is new, and then the programs' memory use."""
     known: set[str] = set()
 
     def show(rows: Sequence[Row], note: str) -> None:

@@ -1,1 +1,1 @@
-"""Pod evictions. The kubelet often evicts pods before the kernel has to kill any, and ignores their OOM priorities."""
+"""Pod evictions. The kubelet often evicts pods before the kernel's OOM killer runs, and it ignores OOM priorities."""

@@ -13,7 +13,8 @@ def explain_evictions(pods: Iterable[PodInfo], *, evict_below: int | None = None
     """Return a human-readable description of the order in which the kubelet would evict the pods.
 
     :param pods: the running pods, with the memory that they use
-    :param evict_below: the agent evicts when fewer bytes of memory are available; None if the agent does not evict
+    :param evict_below: the agent evicts pods when the available memory falls below this many bytes; None if the agent
+        does not evict
     """
     pods = list(pods)
     order = kubelet_order(pods)

@@ -35,13 +35,14 @@ class EvictionKind(NamedTuple):
     by: str
     """Who evicted the pod: "agent" or "kubelet"."""
     in_order: bool
-    """False if a less important pod was still running, and should have been evicted instead."""
+    """False if a less important pod was still running. That pod should have been evicted instead."""
 
 
 class EvictionManager:
-    """Watches the pods of a node for evictions. Call `start` only once, and before `pods` is started.
+    """Watches the pods of a node for evictions. Call `start` only once, and before you start the pod source `pods`.
 
-    :param evict_below: evict when fewer bytes of memory are available; None to only report the kubelet's evictions
+    :param evict_below: evict pods when the available memory falls below this many bytes. With None, the manager only
+        reports the kubelet's evictions.
     """
 
     def __init__(
@@ -78,7 +79,7 @@ class EvictionManager:
             self._thread.start()
 
     def stop(self) -> None:
-        """Stop evicting. Waits up to 5 s for a request that is under way."""
+        """Stop evicting. If a request to the API server is in progress, wait up to 5 s for it to finish."""
         with self._condition:
             self._stopping = True
             self._condition.notify_all()
@@ -91,7 +92,7 @@ class EvictionManager:
             return dict(self._counts)
 
     def check(self) -> str:
-        """Return why the agent is not evicting, if evictions are disabled or have to wait. Otherwise return "".
+        """Return a message if evictions are disabled, or if the next eviction has to wait. Otherwise return "".
 
         :raises QrmError: evictions are enabled, but do not work
         """
@@ -124,15 +125,15 @@ class EvictionManager:
                 self._synchronize()
             except (QrmError, InformersError, OSError) as error:
                 problem = str(error)
-            except Exception as error:  # noqa: BLE001 - later shortages must still be noticed
+            except Exception as error:  # noqa: BLE001 - the thread must survive to notice when memory is low again
                 problem, bug = f"{type(error).__name__}: {error}", error
             if problem and problem != self._problem:
                 _log.warning("cannot evict: %s", problem, exc_info=bug)
             self._problem = problem
             with self._condition:
                 if not self._stopping:
-                    # A failed eviction request might still have evicted its pod. After a failure, wait longer, so that
-                    # the pod cache shows such an eviction before the next pod is chosen.
+                    # An eviction request can fail although the pod was evicted. So wait longer after a failure, to
+                    # give the pod cache time to show that eviction before the next pod is chosen.
                     self._clock.wait(self._condition, RETRY_SECONDS if problem else POLL_SECONDS)
                 if self._stopping:
                     return
@@ -160,7 +161,7 @@ class EvictionManager:
                 hold = f"memory is low, but {choice.reason}"
             else:
                 self._evict(choice, pods, memory.available)
-                # Keep the last reason for waiting in `_hold`. Otherwise it would be logged again after each retry.
+                # Do not clear `_hold`, the last reason for waiting. Otherwise each retry would log that reason again.
                 return
         if hold and hold != self._hold:
             _log.info("%s", hold)
@@ -179,7 +180,7 @@ class EvictionManager:
         return pods + [info for uid, info in deleted.items() if uid not in freed]
 
     def _check_access(self) -> None:
-        """Raise QrmError if the agent lacks permission to evict pods, so that this is noticed before memory is low."""
+        """Raise QrmError if the agent may not evict pods. This reveals a missing permission before memory is low."""
         if not self._allowed:
             action = {"verb": "create", "resource": "pods", "subresource": "eviction"}
             reviews = self._client.resource("authorization.k8s.io/v1", "SelfSubjectAccessReview")

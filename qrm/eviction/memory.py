@@ -1,4 +1,4 @@
-"""Measure memory from the cgroups, in the same way as the kubelet does for evictions. This module only reads.
+"""Measure memory use from the cgroups, as the kubelet does for evictions. This module changes nothing.
 
 The kubelet counts the working set: the memory that is charged to a cgroup, without the inactive page cache.
 """
@@ -29,7 +29,7 @@ class MemoryMeter:
     """Measures the node and its pods, with cgroup v1 or v2. Not thread-safe.
 
     :param root: where the hierarchy of the memory controller is mounted
-    :param capacity: the node's memory without swap, in bytes; by default that of this machine
+    :param capacity: the node's memory without swap, in bytes; by default the memory of this machine
     """
 
     def __init__(self, root: str, capacity: int | None = None) -> None:
@@ -105,7 +105,7 @@ def _working_set(cgroup: Path) -> int:
 
 
 def _number(cgroup: Path, *names: str) -> int | None:
-    """Return the number in the first of these files that exists, or None if no file exists or its content is `max`."""
+    """Return the number in the first file of `names` that exists. Return None if none exists, or if it says `max`."""
     for name in names:
         with contextlib.suppress(FileNotFoundError):
             text = (cgroup / name).read_text().strip()

@@ -1,9 +1,9 @@
 """`EvictionPolicy`: decides which pod the agent evicts when memory is low, and when it must wait. It does no I/O.
 
-There is only ever one candidate: among the pods with the lowest priority, the pod that the kubelet would evict first.
-If the candidate cannot be evicted, the agent evicts nothing, and the kubelet protects the node as it would without the
-agent. The agent does not move on to the next pod, because tenants can block the eviction of their own pods, for example
-with a PodDisruptionBudget. Moving on would let a tenant redirect the eviction to another pod.
+There is only ever one candidate. The policy takes the pods with the lowest priority, and picks the pod that the kubelet
+would evict first. If this candidate cannot be evicted, the agent evicts nothing, and the kubelet protects the node as
+it would without the agent. The agent does not move on to the next pod, because tenants can block the eviction of their
+own pods, for example with a PodDisruptionBudget. Moving on would let a tenant redirect the eviction to another pod.
 """
 
 from __future__ import annotations
@@ -92,7 +92,7 @@ class EvictionPolicy:
         self._evictions.append(_Eviction(now, (victim.pod.namespace, victim.controller), present))
 
     def rejected(self, victim: PodInfo, now: float) -> bool:
-        """Remember that the eviction of `victim` has failed, and return whether it is the pod's first such failure."""
+        """Remember that the eviction of `victim` has failed. Return whether this is the first failure for that pod."""
         first = victim.pod.uid not in self._rejected_at
         self._rejected_at[victim.pod.uid] = now
         return first

@@ -1,8 +1,8 @@
 """The order in which the kubelet evicts pods when memory is low, and whether it agrees with the OOM priorities.
 
 The rule is `rankMemoryPressure` in the kubelet's `pkg/kubelet/eviction`. Pods that use more memory than they request
-are evicted first. Ties are broken by PriorityClass, and then by the amount by which a pod exceeds its request. Critical
-pods are never evicted.
+are evicted first. Ties are broken by PriorityClass, and then by how far a pod's memory use exceeds its request.
+Critical pods are never evicted.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ class PodInfo:
     """The value of the pod's PriorityClass, `spec.priority`."""
     static: bool = False
     controller: str = ""
-    """The UID of the pod's controller, which replaces the pod when it is gone; "" if the pod has no controller."""
+    """The UID of the controller that would replace the pod after an eviction; "" if the pod has no controller."""
     grace_seconds: int = 30
-    """The grace period of the deletion if the pod is terminating, otherwise its `terminationGracePeriodSeconds`."""
+    """The pod's `terminationGracePeriodSeconds`. For a terminating pod, this is the grace period of its deletion."""
     running: bool = True
     """Whether the pod's status lists a running container."""
     terminating: bool = False
@@ -65,8 +65,8 @@ class PodInfo:
     def estimated(self) -> Self:
         """Return a copy that describes the pod as running and as using exactly the memory that it requests.
 
-        A pod without a request is assumed to use one byte, so that it counts as exceeding its request, as it would in
-        practice.
+        A pod without a memory request is assumed to use one byte. It then counts as exceeding its request, as any real
+        pod without a request does.
         """
         return replace(self, running=True, used=self.request or 1)
 
@@ -89,7 +89,7 @@ class PodInfo:
 
     @property
     def priority_applies(self) -> bool:
-        """Whether the OOM priority counts for evictions of this pod.
+        """Whether the pod's OOM priority is taken into account for evictions.
 
         The pod must hold memory, must not be critical, and must not have opted out with the priority `IGNORED`.
         """
@@ -97,7 +97,7 @@ class PodInfo:
 
 
 def kubelet_order(pods: Iterable[PodInfo]) -> list[PodInfo]:
-    """Return the pods that the kubelet may evict, the next victim first."""
+    """Return the pods that the kubelet may evict, in the order in which it would evict them."""
     return sorted(
         (info for info in pods if not info.critical),
         key=lambda info: (info.used <= info.request, info.class_value, info.request - info.used),
@@ -111,11 +111,11 @@ def spared(victim: PodInfo, others: Iterable[PodInfo]) -> PodInfo | None:
 
 
 def memory_request(obj: Mapping[str, Any]) -> int:
-    """Return the memory request granted to a pod, in bytes, as the kubelet's `GetResourceRequestQuantity` computes it.
+    """Return the pod's granted memory request in bytes, computed like the kubelet's `GetResourceRequestQuantity`.
 
     An in-place resize changes the spec even if the node rejects the resize. The spec can therefore show a request that
-    was never granted, so a container's request is read from its status. The container's spec is used only if the status
-    lists no resources and the pod's spec has never changed.
+    was never granted, so this function reads each container's request from the container's status. It falls back to the
+    spec only if the status lists no resources and the pod's spec has never changed.
     """
     spec, status = obj["spec"], obj.get("status") or {}
     statuses = {each["name"]: each for key in STATUS_KEYS for each in status.get(key) or ()}

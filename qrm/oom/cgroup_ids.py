@@ -59,8 +59,8 @@ class CgroupIds:
         """Return the IDs of a pod's cgroups that belong to no container in `pod.containers`. Call `find` first.
 
         The cgroup of the pause process is left out, because killing that process frees no memory. A BPF map entry for
-        the pod's own cgroup would also apply to the pause process. So the pod's own cgroup is included only if it
-        directly contains processes.
+        the pod's own cgroup would also cover the pause process. So the result includes the pod's own cgroup only if
+        processes run directly in that cgroup.
         """
         found = set()
         for path in self._finder.unlisted(pod):
@@ -72,7 +72,7 @@ class CgroupIds:
 
     def of_pod(self, uid: str) -> PodCgroups:
         """Return the cgroup IDs of the pod with this UID, together with the IDs of all cgroups on the node."""
-        # The name of a pod's cgroup with the cgroupfs driver, and with the systemd driver.
+        # The name of a pod's cgroup has two spellings: one for the cgroupfs driver and one for the systemd driver.
         names = (f"/pod{uid}/", f"-pod{uid.replace('-', '_')}.slice")
         numbers = {path: number for path in walk(self._root) if (number := _id(path)) is not None}
         of_pod = frozenset(number for path, number in numbers.items() if any(name in f"{path}/" for name in names))
@@ -82,7 +82,7 @@ class CgroupIds:
 def _id(path: str) -> int | None:
     """Return the ID of a cgroup, or None if the cgroup does not exist.
 
-    The ID is the inode number. Before Linux 5.5, it also contains the inode's generation.
+    The ID is the cgroup's inode number. Before Linux 5.5, the ID also contains the inode's generation number.
     """
     handle = _Handle(length=8)
     if (

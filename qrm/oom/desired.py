@@ -1,4 +1,4 @@
-"""Compute the desired entries of the BPF map, and the changes that lead to them. This module does no I/O."""
+"""Compute the desired entries of the BPF map, and the changes that the map needs. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Diff:
     write: dict[int, int]
     """The entries to write, ordered from the highest priority to the lowest."""
     missed: frozenset[int]
-    """The cgroup IDs whose entries are no longer desired but are kept for one more round.
+    """The cgroup IDs whose entries are no longer desired, but stay in the map until the next call of `diff`.
 
     Pass this set to the next call of `diff`, which removes the entries if they are still not desired.
     """
@@ -49,8 +49,8 @@ def diff(
 ) -> Diff:
     """Compare the current entries of the map with the desired entries, and return the changes to make.
 
-    The list of pods behind the desired entries might be incomplete for a moment. So an entry is removed only after it
-    has been missing from the desired entries in two consecutive calls.
+    The desired entries are computed from a list of pods, and that list might be incomplete for a moment. So an entry is
+    removed only after it has been missing from the desired entries in two consecutive calls.
 
     :param wanted: the desired entries, as returned by `desired_entries`
     :param missed: `Diff.missed` from the previous call

@@ -1,18 +1,18 @@
-"""Turn priorities into `oom_score_adj` values, so that any Linux kernel kills in the order of the priorities.
+"""Turn priorities into `oom_score_adj` values, so that any Linux kernel kills low-priority containers first.
 
-The kernel kills the process with the most points. The points of a process are the memory that it uses, plus
-`oom_score_adj` thousandths of all memory. So a process at 1000 has more points than any process at 0, no matter how
-much memory the process at 0 uses.
+The kernel kills the process with the most points. A process gets points for the memory that it uses. Each unit of its
+`oom_score_adj` adds as many points as one thousandth of all memory. So a process with the value 1000 has more points
+than any process with the value 0, no matter how much memory the latter uses.
 
 The containers with the lowest priority are called the next victims. Their `oom_score_adj` values are all raised by the
-same amount, until at least one victim has all its processes 1000 above the processes of all other pods. When that
-container is gone, the remaining victims are raised further. When all victims are gone, the containers with the next
-higher priority become the victims.
+same amount. The amount is chosen so that, in at least one victim, every process has a value 1000 above the values in
+all other pods. When that victim is gone, the values of the remaining victims are raised further. When all victims are
+gone, the containers with the next higher priority become the victims.
 
 A native value is the `oom_score_adj` that a process would have without this package. Only the lowest native value in a
-container determines how far the container is raised. The node has granted that value, and a process cannot go below it.
-A higher value cannot be trusted, because the tenant chose it. It might belong to a process that the OOM killer skips,
-such as a child between `vfork` and `exec`.
+container determines how far the container's values are raised. The node has granted that value, and a process cannot go
+below it. A higher value cannot be trusted, because the tenant chose it. Such a value might belong to a process that the
+OOM killer skips, such as a child between `vfork` and `exec`.
 
 The calculation does not depend on memory usage. So the order of kills stays the same no matter which memory limit is
 reached, or how much a container grows.
@@ -34,8 +34,8 @@ HIGHEST = 1000
 GUARANTEED = -997
 """The lowest `oom_score_adj` of a container. The pause process, the runtime and the kubelet have lower values."""
 
-# When the `oom_score_adj` values of several processes would exceed the upper bound, `process_adjustments` keeps them
-# distinct by using up to this many values just below the bound.
+# Several processes of a container might need an `oom_score_adj` above the allowed maximum. `process_adjustments` then
+# spreads their values just below the maximum, so that they stay distinct. It goes at most this far below the maximum.
 _STEPS = 3
 _PAGE = 4096  # The kernel counts pages, and rounds a thousandth of all memory down.
 
@@ -61,7 +61,7 @@ def points(used: int, score_adj: int, total: int) -> int:
     `score_adj` must not be `EXEMPT`.
 
     :param used: the process's resident memory, swap and page tables, in bytes
-    :param total: the size of the exhausted memory in bytes: the machine's memory and swap, or the limit of a cgroup
+    :param total: the size of the memory that ran out, in bytes: the machine's memory and swap, or a cgroup's limit
     """
     return used // _PAGE + score_adj * (total // _PAGE // 1000)
 
@@ -99,7 +99,7 @@ class Container:
 
     @property
     def priority_applies(self) -> bool:
-        """Whether the OOM priority counts: the pod has not opted out, and the kernel may kill the container."""
+        """Whether the OOM priority has an effect: the pod has not opted out, and the kernel may kill the container."""
         return self.priority != IGNORED and self.native != EXEMPT
 
 
@@ -116,17 +116,18 @@ def adjustments(
 ) -> dict[Container, int]:
     """Return the `oom_score_adj` that each container needs so that the kernel follows the priorities.
 
-    A container that is not in the result keeps its original value, `Container.native`. This is the case if its priority
-    does not apply, or if all containers have the same priority.
+    A container that is not in the result keeps its original value, `Container.native`. A container is left out if its
+    `priority_applies` is false, or if all containers have the same priority.
 
-    The containers with the lowest priority are all shifted by the same amount, and so are the containers of each pod.
-    Within each of these groups, the kernel therefore kills in the same order as it would without priorities.
+    The values of all containers with the lowest priority are shifted by the same amount. The containers of each other
+    pod also share one shift. Within each of these groups, the kernel therefore kills in the same order as it would
+    without priorities.
 
     :param starting: the priorities of pods that might start a container at any moment. Such a pod might also stay
         pending, so it never changes the order of the running containers. It matters only if all running containers have
         the same priority and the starting pod has a lower priority. The values of the running containers are then
-        lowered in advance.
-    :param floor: the lowest value to which a container may be lowered
+        lowered before the pod starts.
+    :param floor: a container's `oom_score_adj` is not lowered below this value
     """
     ordered = [container for container in containers if container.priority_applies]
     victims = next_victims(ordered)
@@ -139,8 +140,9 @@ def adjustments(
     spans = {uid: (min(each.native for each in pod), max(each.highest for each in pod)) for uid, pod in pods.items()}
 
     # `victims` are the containers with the lowest priority. Some of their processes might have raised their own
-    # `oom_score_adj`. To keep those processes above the rest of their container, raise the victims only to
-    # 1000 - `room`. All other pods must then move down by `room` too, and `floor` limits how far they can move.
+    # `oom_score_adj`, and must stay above the other processes of their container. To leave room for them, raise the
+    # victims' values only to 1000 - `room`. The values of all other pods must then drop by `room` too, but not below
+    # `floor`.
     granted = max((container.native for container in victims), default=0)
     desired_room = max((container.highest for container in victims), default=0) - granted
     room = max(0, min(desired_room, *(low - high - min(low, floor) for low, high in spans.values())))

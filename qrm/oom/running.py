@@ -1,4 +1,4 @@
-"""Read the running containers of pods from the cgroups and /proc. This module only reads.
+"""Read the running containers of pods from the cgroups and /proc. This module changes nothing.
 
 The native value of a process is the `oom_score_adj` that the process would have if the agent had not changed it.
 """
@@ -21,11 +21,12 @@ from qrm.oom.order import EXEMPT, GUARANTEED, HIGHEST, Container
 from qrm.pods import Pod
 
 NATIVE = "user.qrm.oom_score_adj"
-"""The extended attribute of a container's cgroup that records how to undo the agent's changes.
+"""The name of the extended attribute in which a container's cgroup records how to undo the agent's changes.
 
-The attribute contains {current `oom_score_adj`: original `oom_score_adj`} as JSON. It exists as long as the container,
-so it survives a restart of the agent. The mapping is not keyed by process ID, because new child processes inherit the
-changed value of their parent and must be restored too. `native_values` describes how an unlisted value is handled.
+The attribute contains {current `oom_score_adj`: original `oom_score_adj`} as JSON. It exists as long as the container
+does, so it survives a restart of the agent. The mapping is not keyed by process ID, because a new child process
+inherits its parent's changed value, and the child's value must be restored too. `native_values` describes what happens
+to a value that is not in the mapping.
 """
 
 
@@ -41,7 +42,7 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
     cgroups = finder.find(container for pod in pods for container in pod.containers.values())
     found, hidden = [], 0
     for pod in pods:
-        # A container that `StartWatcher.complete` has added has its ID as its name. Do not display such names.
+        # `StartWatcher.complete` does not know a container's name, and uses the ID instead. Do not display such names.
         names = {name for name, container in pod.containers.items() if name != container}
         paths = {cgroups[container]: name for name, container in pod.containers.items() if container in cgroups}
         for path in (*paths, *finder.unlisted(pod)):
@@ -79,9 +80,10 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
 def native_values(stored: Mapping[int, int], scores: Mapping[int, int]) -> dict[int, int]:
     """Return {process ID: the `oom_score_adj` that the process would have without the agent}.
 
-    If a process's current value is not in `stored`, the process is assumed to have chosen that value itself, and the
-    value is returned. But the result is never below the value that the node has granted to the container, because a
-    process can go lower only after the agent has lowered the container's value to protect it.
+    If a process's current value is not in `stored`, this function assumes that the process chose the value itself, and
+    returns the value unchanged. The exception is a value below the one that the node has granted to the container. A
+    process can get such a low value only after the agent has lowered the container's value, so the granted value is
+    returned instead.
 
     :param stored: {current value: original value}, as `stored_natives` returns it for the container
     :param scores: {process ID: current value}
@@ -118,16 +120,17 @@ def uptime() -> float:
 
 
 def start_time(pid: int) -> float:
-    """Return the `uptime` at which a process started, or 0 if the process has ended."""
+    """Return when a process started, in seconds since the boot, or 0 if the process has ended."""
     fields = _proc(pid, "stat").rpartition(")")[2].split()
     return int(fields[19]) / os.sysconf("SC_CLK_TCK") if fields else 0
 
 
 def is_init(pid: int, others: Iterable[int]) -> bool:
-    """Return whether `pid` is the init process of a container, whose exit also ends the processes in `others`.
+    """Return whether `pid` is a container's init process, so that its exit also ends the processes in `others`.
 
-    The init process of a container that is nested in the container does not count. Such a process is in a more deeply
-    nested PID namespace, or some of the processes in `others` are outside its PID namespace.
+    A container might run another container inside itself. The result is False for the init process of such an inner
+    container. This function recognises that process in two ways: its PID namespace is nested more deeply, or some of
+    the processes in `others` are outside its PID namespace.
     """
     inside = namespace_ids(pid)
     if len(inside) != 2 or inside[-1] != "1":
@@ -147,7 +150,7 @@ def namespace_ids(pid: int) -> list[str]:
 
 
 def measure_memory(container: Container) -> Container:
-    """Return the container with the memory that its largest process uses now."""
+    """Return a copy of the container in which `used` is the current memory use of its largest process."""
     return replace(container, used=max(map(_used, container.processes), default=0))
 
 
@@ -218,7 +221,7 @@ class ContainerTracker:
             check_found(containers, self._finder.find(containers))
 
     def on_entered(self, cgroups: Collection[str]) -> None:
-        """Do nothing, because a cgroup's entry in the BPF map also applies to new processes in that cgroup."""
+        """Do nothing, because a cgroup's entry in the BPF map also covers new processes in that cgroup."""
 
     def on_kills(self, pids: Iterable[int]) -> None:
         """Stop tracking the containers that end because these processes were killed."""

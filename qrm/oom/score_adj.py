@@ -33,10 +33,13 @@ logger = logging.getLogger(__name__)
 _PASSES = 5
 
 _DYING_SECONDS = 2.0
-"""How long a process that has not received SIGKILL is assumed to be exiting, after its container seemed to end."""
+"""When a container seems to have ended, its processes count as exiting for this long, even without a SIGKILL."""
 
 _AT_ONCE = 32
-"""How many processes per container are read or changed right after a kill or an `exec`. The rest wait for `sync`."""
+"""How many processes per container the adjuster reads or changes right after a kill or an `exec`.
+
+The next `sync` handles the remaining processes.
+"""
 
 
 class ScoreAdjuster:
@@ -47,10 +50,10 @@ class ScoreAdjuster:
     raise the `oom_score_adj` of the containers with the next higher priority. Processes get their original values back
     when their pod is removed, and when `close` is called.
 
-    The adjuster must run in the host's PID namespace, and needs write access to the host's cgroups. It also needs
-    CAP_SYS_RESOURCE if the container runtime has that capability, as on every real node. Without the capability, the
-    adjuster can still raise the `oom_score_adj` of the containers that should be killed first. But it cannot lower the
-    values of the other containers to protect them (see `rejected`).
+    The adjuster must run in the host's PID namespace, and needs write access to the host's cgroups. If the container
+    runtime has CAP_SYS_RESOURCE, as it does on every real node, the adjuster needs that capability too. Without the
+    capability, the adjuster can still raise the `oom_score_adj` of the containers that should be killed first. But it
+    cannot protect the other containers by lowering their values. The attribute `rejected` lists these containers.
 
     :param root: where the hierarchy of the memory controller is mounted (`qrm.cgroups.hierarchies`)
     """
@@ -59,8 +62,8 @@ class ScoreAdjuster:
         self.containers: tuple[Container, ...] = ()
         """The running containers.
 
-        `on_kills` removes the containers that have ended. To pass the containers to `qrm.oom.verdict.judge`, read this
-        attribute before calling `on_kills`.
+        `on_kills` removes the containers that have ended. `qrm.oom.verdict.judge` needs those containers too, so read
+        this attribute for `judge` before you call `on_kills`.
         """
         self.rejected: set[str] = set()
         """The names of the containers whose `oom_score_adj` could not be lowered for lack of CAP_SYS_RESOURCE."""
@@ -69,7 +72,7 @@ class ScoreAdjuster:
         self._changes = 0  # incremented when containers are dropped, so that `sync` can detect that its data is stale
         self._values: dict[Container, int] = {}
         self._victims: set[Container] = set()
-        # The lowest-priority containers in which the `oom_score_adj` of every process has been written at least once.
+        # A lowest-priority container joins this set once we have written the `oom_score_adj` of each of its processes.
         self._pinned: set[Container] = set()
         # The lowest `oom_score_adj` to assign. It becomes 0 once the kernel has rejected an attempt to lower a value.
         self._floor = GUARANTEED
@@ -98,7 +101,7 @@ class ScoreAdjuster:
     def on_kills(self, pids: Iterable[int]) -> None:
         """React to OOM kills. If a container has ended, raise the `oom_score_adj` of the containers to be killed next.
 
-        This method reads and changes at most 32 processes per container, however many processes a tenant has started.
+        This method reads and changes at most 32 processes per container, no matter how many the container has.
 
         :param pids: the processes that the kernel killed since the last call
         :raises QrmError: for the same reasons as `sync`
@@ -107,23 +110,23 @@ class ScoreAdjuster:
         with self._lock:
             self._remember_dying(killed)
             hit = [container for container in self.containers if not container.processes.keys().isdisjoint(killed)]
-            # If no known container lists a killed process, the process started after the last sync. In that case, check
-            # whether one of the lowest-priority containers has ended.
+            # If `hit` is empty, the killed process started after the last sync, so its container is unknown. In that
+            # case, check whether one of the lowest-priority containers has ended.
             ended = {container for container in hit or self._victims if self._ends_with(container, killed)}
             if not ended:
                 return
             self._changes += 1
             self.containers = tuple(container for container in self.containers if container not in ended)
             before = self._values
-            # If there are lower-priority containers to kill next, only raise their `oom_score_adj`. The next kill can
-            # come at any moment, so there is no time to lower the values of the other pods.
+            # If some of the remaining containers have a lower priority than the rest, raise their `oom_score_adj` and
+            # change nothing else. The next kill can come at any moment, so there is no time to lower the other values.
             self._plan(0 if next_victims(self.containers) else self._floor)
             if self._victims:
                 self._values |= {each: before[each] for each in self._values.keys() - self._victims if each in before}
             self._apply([each for each in self.containers if self._values.get(each) != before.get(each)], urgent=True)
 
     def on_entered(self, cgroups: Collection[str]) -> None:
-        """Apply a container's `oom_score_adj` to processes that the runtime has moved into it. See `qrm.oom.starts`.
+        """Set the `oom_score_adj` of processes that have just joined a container. See `qrm.oom.starts`.
 
         :param cgroups: the paths of the containers' cgroups
         :raises QrmError: for the same reasons as `sync`
@@ -174,8 +177,8 @@ class ScoreAdjuster:
         self._starting = {pod.uid: pod.priority for pod in pods if pod.starting}
         present = {container.cgroup for container in self.containers}
         left = [container for container in before if container.cgroup not in present]
-        # `just_read` lists the containers whose `oom_score_adj` values need not be read again. New containers are left
-        # out, because the runtime might have set a value since `found` was read, for example for the pause process.
+        # The `oom_score_adj` values of the containers in `just_read` are not read again. Do not put new containers
+        # there, because the runtime might still have been setting their values, for example for the pause process.
         self._plan_and_apply(left, just_read=set(found).intersection(before))
         if self.rejected and not rejected:
             logger.warning(
@@ -191,13 +194,16 @@ class ScoreAdjuster:
         self._pinned &= self._victims
 
     def _plan_and_apply(self, left: Iterable[Container], *, just_read: Collection[Container] = ()) -> None:
-        """Compute and write the `oom_score_adj` of all containers. Restore the original values in `left`."""
+        """Compute and write the `oom_score_adj` of all containers.
+
+        :param left: containers that are no longer tracked. They get their original values back.
+        """
         self._plan(self._floor)
         try:
             self._apply([*self.containers, *left], just_read=just_read)
         finally:
-            # The new `oom_score_adj` of the lowest-priority containers assumes that the other containers are lowered.
-            # If the kernel did not let us lower some of them, compute all values again without lowering any below 0.
+            # The values for the lowest-priority containers assume that we can lower the values of the other containers.
+            # If the kernel has rejected some of these writes, compute all values again without lowering any below 0.
             if self.rejected and self._floor < 0:
                 self._floor, self.rejected = 0, set()
                 self._plan_and_apply(())
@@ -220,11 +226,11 @@ class ScoreAdjuster:
     def _apply(
         self, containers: Iterable[Container], *, just_read: Collection[Container] = (), urgent: bool = False
     ) -> None:
-        """Write the planned `oom_score_adj` wherever it differs, starting with the containers to be killed next.
+        """Write the planned `oom_score_adj` of each process that has another value. Start with the next victims.
 
         If writing fails for one container, the other containers are still updated, and the first error is then raised.
 
-        :param urgent: change at most `_AT_ONCE` processes per container, choosing the processes with the highest values
+        :param urgent: in each container, change only the `_AT_ONCE` processes that have the highest values
         """
         problems: list[Exception] = []
         for container in sorted(
@@ -261,9 +267,9 @@ class ScoreAdjuster:
             ceiling = 0 if self._floor < 0 and not victim else HIGHEST
             chosen = (native for pid, native in natives.items() if native > container.native and pid not in self._dying)
             values = process_adjustments({container.native, *chosen}, value, ceiling)
-            # A process can lower its own `oom_score_adj`, but only to the value that a privileged process last wrote.
-            # A process in a lowest-priority container might already have raised itself to the planned value. Write the
-            # value once anyway, so that the process cannot lower it again.
+            # A process can lower its own `oom_score_adj`, but not below the value that a privileged process last wrote.
+            # A process in a lowest-priority container might already have raised its own value to the planned value.
+            # Write the value once anyway, so that the process cannot lower it again.
             pin = victim and container not in self._pinned
             if _rewrite(path, values, natives, scores, pin=pin, partly=partly):
                 if victim and not partly:
@@ -301,7 +307,7 @@ def _rewrite(
     """
     stored = stored_natives(cgroup)
     # `undo` maps each new `oom_score_adj` back to the original value. If two original values get the same new value,
-    # the lower original value is restored.
+    # `undo` keeps the lower of the two.
     undo = {value: native for native, value in sorted(values.items(), reverse=True)}
     if all(value == native for native, value in values.items()):
         undo = {}
@@ -315,7 +321,7 @@ def _rewrite(
         # Save the original values on the cgroup before changing any process, in case the agent is killed halfway.
         if stored != both and (wrong or partly):
             _store_natives(cgroup, stored := both)
-        # The kernel rejects only values that are too low. Start with the lowest value, so that a rejection comes first.
+        # The kernel rejects only values that are too low. Write the lowest value first, to notice a rejection early.
         if not all(_set_score_adj(pid, value) for value, pid in sorted(wrong)):
             return False
         if partly:

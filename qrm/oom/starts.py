@@ -4,11 +4,11 @@ inotify reports that the runtime has created a cgroup inside a pod's cgroup. The
 10 ms until the container's first process appears. At that point, the runtime still has to set up the process before it
 starts the container's program.
 
-`kubectl exec` and probes add a process to a running container. On cgroup v2, runc 1.4 and newer do this with
-CLONE_INTO_CGROUP, which causes no inotify event, so the process gets its priority only at the next sync. In all other
-cases the runtime writes to `cgroup.procs`, which inotify reports. The runtime might set the `oom_score_adj` of the new
-process a moment after that write, and so overwrite the agent's value. `entered` therefore reports the container several
-times.
+`kubectl exec` and probes add a process to a running container. Usually the runtime does this by writing to
+`cgroup.procs`, and inotify reports the write. A moment later, the runtime might set the `oom_score_adj` of the new
+process, and so overwrite the agent's value. `StartWatcher.entered` therefore reports the container several times. On
+cgroup v2, runc 1.4 and newer add the process with CLONE_INTO_CGROUP instead. That causes no inotify event, so the
+process gets its priority only at the next sync.
 """
 
 from __future__ import annotations
@@ -97,7 +97,7 @@ class StartWatcher:
         return due
 
     def complete(self, pods: Iterable[Pod]) -> list[Pod]:
-        """Return the pods, after adding the started containers that their status does not list yet.
+        """Return the pods. Add to each pod the containers that have started but are not yet listed in its status.
 
         The names of these containers are not known, so each container's ID is used as its name.
         """
@@ -123,8 +123,9 @@ class StartWatcher:
             offset += _EVENT.size + length
             if mask == _IN_MODIFY and watch in self._members:
                 path = self._members[watch]
-                # Schedule a new series of times at which `entered` reports the container. If a series is already
-                # running, delay the new series, so that a flood of events cannot make the reports more frequent.
+                # `entered` reports the container several times, after the delays in `_REPEATS`. Schedule these reports.
+                # If earlier reports are still scheduled, postpone the new ones, so that a flood of events cannot make
+                # the reports more frequent.
                 first = now + _POLL_SECONDS if path in self._due else now
                 self._due[path] = sorted([*self._due.get(path, ())[:1], *(first + delay for delay in _REPEATS)])
             else:
@@ -140,8 +141,8 @@ class StartWatcher:
     def _scan(self) -> None:
         """Find the cgroups of all containers, and watch their parent cgroups.
 
-        An inotify event only triggers this scan, and the scan reads all cgroups again. So it does no harm if some
-        events are lost.
+        An inotify event serves only as a trigger for this scan, which reads all cgroups again. So it does no harm if
+        some events are lost.
         """
         watches, found, stack = set(), dict[str, str](), [self._root]
         while stack:
@@ -160,7 +161,7 @@ class StartWatcher:
         for path in paths.difference(self._members.values()):
             self._watch_members(path)
         gone = {watch for watch, path in self._members.items() if path not in paths}
-        for watch in gone | (self._watches - watches):  # only recent kernels drop the watch of a removed cgroup
+        for watch in gone | (self._watches - watches):  # older kernels keep the watch after its cgroup is removed
             _libc.inotify_rm_watch(self._fd, watch)
             self._members.pop(watch, None)
         new = dict.fromkeys(found.keys() - self._cgroups.keys(), time.monotonic() + _START_TIMEOUT_SECONDS)
@@ -171,9 +172,9 @@ class StartWatcher:
 def _initial_score_adj(cgroup: str) -> int | None:
     """Return the `oom_score_adj` of a new container, or None if the runtime might not have set it yet.
 
-    The runtime's helper process joins the cgroup with the runtime's own `oom_score_adj`. The helper then sets the
-    container's value, and only afterwards creates a process in the container's PID namespace. The value is therefore
-    read only from a process in that namespace.
+    When the runtime's helper process joins the cgroup, it still has the runtime's own `oom_score_adj`. The helper then
+    sets the container's value, and only afterwards creates a process in the container's PID namespace. This function
+    therefore reads the value only from a process in that namespace.
     """
     inside = next((pid for pid in processes(cgroup) if len(namespace_ids(pid)) > 1), None)
     return None if inside is None else score_adjs([inside]).get(inside, EXEMPT)

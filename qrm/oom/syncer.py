@@ -31,7 +31,7 @@ class Maps(Protocol):
     """Provides the map, as `qrm.bpf.MapInitializer` does."""
 
     def current(self) -> PriorityMap:
-        """Return the map to write to without blocking. Raise `BpfError` if no map is available."""
+        """Return the map that the syncer writes to. Do not block, and raise `BpfError` if no map is available."""
 
     def close(self) -> None:
         """Close the map."""
@@ -63,12 +63,12 @@ class Syncer:
         self._missed: frozenset[int] = frozenset()
         self._pods: Collection[Pod] = ()
         self._ids: Mapping[str, int] = {}  # {container ID: cgroup ID} for the containers of `_pods`
-        self._removed: set[str] = set()  # UIDs of removed pods, which `sync` may still receive for a moment
+        self._removed: set[str] = set()  # UIDs of removed pods; for a moment, `sync` may still be called with them
 
     def sync(self, pods: Collection[Pod]) -> None:
         """See `Backend.sync`.
 
-        :raises BpfError: there is no map, or the map is too small to hold entries for the least important pods
+        :raises BpfError: there is no map, or the map is so small that the least important pods got no entries
         :raises QrmError: no container has a cgroup, which means that this process does not see the node's cgroups
         """
         if pods:

@@ -18,8 +18,8 @@ from qrm.errors import InvalidRequest, NotEnoughMemory
 from qrm.plugin.placement import Placement
 from qrm.plugin.topology import NumaNode
 
-# The maximum number of sets of NUMA nodes to consider as hints. This covers all sets of up to 12 NUMA nodes. On larger
-# machines, the largest sets are not tried.
+# The maximum number of NUMA node sets that are considered as hints. This is enough for every possible set on a machine
+# with up to 12 NUMA nodes. On larger machines, the largest sets are not tried.
 _MOST_SETS = 2**13
 
 
@@ -35,7 +35,8 @@ class Hint:
 class Request:
     """A container's request for `size` bytes.
 
-    If a pod is bound to specific NUMA nodes, its sidecars use the NUMA nodes of the main container, and have size 0.
+    If a pod is bound to specific NUMA nodes, its sidecars use the NUMA nodes of the main container. The request of such
+    a sidecar has the size 0.
     """
 
     uid: str
@@ -100,13 +101,13 @@ class NodeMemory:
         return dict.fromkeys(allocation.nodes, allocation.size)
 
     def size(self, allocation: Allocation) -> int:
-        """Return the bytes allocated to a container. With exclusive NUMA nodes, this can exceed its request."""
+        """Return the bytes allocated to a container. With exclusive NUMA nodes, it can get more than it requests."""
         return sum(self.sizes(allocation).values()) if allocation.exclusive else allocation.size
 
     # -- changes -----------------------------------------------------------------------------------------------------
 
     def hints(self, request: Request) -> list[Hint]:
-        """Return the sets of NUMA nodes that the container could be bound to, or an empty list for no preference.
+        """Return the sets of NUMA nodes that the container could be bound to. An empty list means "no preference".
 
         :raises NotEnoughMemory: the node has no room for the container
         """
@@ -176,7 +177,7 @@ class NodeMemory:
         return replace(self, pods={key: containers for key, containers in self.pods.items() if key != uid})
 
     def drop_missing_nodes(self) -> NodeMemory:
-        """Return a `NodeMemory` without the containers that are bound to NUMA nodes that no longer exist.
+        """Return a `NodeMemory` that omits each container whose allocation names a NUMA node that no longer exists.
 
         The resource manager notices that these containers have no allocation, and requests their memory again.
         """
@@ -208,7 +209,7 @@ class NodeMemory:
         return _Usage(self, (allocation for allocation in self._allocations() if allocation is not current))
 
     def _grow(self, request: Request, current: Allocation) -> Allocation:
-        """Return the allocation of a container that is bound to NUMA nodes, enlarged if it now requests more memory.
+        """Return the allocation of a bound container. Enlarge the allocation if the container now requests more memory.
 
         The allocation can only grow on its current NUMA nodes, because the container's memory cannot be moved.
         """
@@ -264,7 +265,7 @@ class NodeMemory:
 
 
 class _Usage:
-    """The combined memory use of all containers, or of all except the container whose request is being checked."""
+    """The combined memory use of all containers. While a request is checked, the requesting container is left out."""
 
     def __init__(self, memory: NodeMemory, allocations: Iterator[Allocation]) -> None:
         self.numa = {node.id: node for node in memory.numa}
@@ -280,7 +281,7 @@ class _Usage:
                 self.exclusive.update(allocation.nodes)
 
     def free(self, id: int) -> int:
-        """Return the bytes of a NUMA node that are not reserved for the containers bound to that node."""
+        """Return how many bytes of a NUMA node are not yet reserved for any container."""
         return self.numa[id].allocatable - self.bound.get(id, 0)
 
     def __str__(self) -> str:

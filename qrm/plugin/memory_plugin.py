@@ -38,7 +38,7 @@ Context = grpc.ServicerContext
 class MemoryPlugin:
     """Serves `resourceplugin.v1alpha1.ResourcePlugin` for the resource `memory` in the background.
 
-    The plugin also runs while Katalyst's resource manager is absent, and is registered as soon as the manager appears.
+    The plugin keeps running while Katalyst's resource manager is absent, and is registered once the manager appears.
     Each change of the allocations is saved in the state file before the manager gets its answer. All methods may be
     called from any thread.
 
@@ -46,9 +46,10 @@ class MemoryPlugin:
     :param state: the path of the state file; only one process may use it
     :param topology: the node's NUMA nodes; by default they are read from /sys
     :param handlers: functions to call with the manager's requests
-    :param ceilings: the highest priority in each namespace, which decides where pods may use the level `system_cores`
-    :param is_running: a function that returns whether the pod with a given UID still has cgroups. It keeps `sync` from
-        freeing the memory of a running pod when the list of pods is outdated.
+    :param ceilings: the highest priority in each namespace. A namespace's ceiling decides whether its pods may use the
+        QoS level `system_cores`.
+    :param is_running: a function that returns whether the pod with a given UID still has cgroups. `sync` calls this
+        function, so that an outdated list of pods cannot make it free the memory of a running pod.
     """
 
     def __init__(
@@ -68,7 +69,7 @@ class MemoryPlugin:
         self._is_running = is_running
         self._file = StateFile(state)
         self._damage = ""
-        # The pods that have an allocation but were not passed to `sync`, as {UID: the time since which it is missing}.
+        # The pods that have an allocation but were missing from the last `sync`, as {UID: when the pod went missing}.
         self._missing: dict[str, float] = {}
         service = service_handler(pb.DESCRIPTOR.services_by_name["ResourcePlugin"], self, before=self._run_handlers)
         self._server = PluginServer(directory / SOCKET, RESOURCE, [service], _OPTIONS)
@@ -111,8 +112,8 @@ class MemoryPlugin:
         :param pods: all pods on the node, not only those that changed
         :raises OSError: the state file cannot be written
         """
-        # The kubelet identifies a static pod by the value of its mirror pod's annotation MIRROR_KEY, not by the mirror
-        # pod's UID.
+        # The kubelet does not identify a static pod by the UID of its mirror pod. It uses the value of the annotation
+        # MIRROR_KEY on the mirror pod.
         there = {pod.uid for pod in pods} | {pod.annotations.get(MIRROR_KEY) for pod in pods}
         now = time.monotonic()
         with self._lock:
@@ -176,7 +177,7 @@ class MemoryPlugin:
     # -- calls that only read ----------------------------------------------------------------------------------------
 
     def get_resource_plugin_options(self, request: pb.Empty, context: Context) -> pb.ResourcePluginOptions:
-        """Return options that ask the resource manager to request topology hints and poll `GetResourcesAllocation`.
+        """Return the plugin's options: the resource manager should ask for hints and poll `GetResourcesAllocation`.
 
         :param request: not used
         :param context: the context of the gRPC call
@@ -187,7 +188,8 @@ class MemoryPlugin:
         """Return the sets of NUMA nodes that a container fits on.
 
         If the container has no preference, the response has no entry for the resource. An entry with an empty list
-        would mean "fits nowhere" to the topology manager, whose strict policies would then reject the pod.
+        would tell the topology manager that the container fits nowhere. With a strict policy, the topology manager
+        would then reject the pod.
 
         :param request: the container, the bytes that it requests, and its annotations
         :param context: the context of the gRPC call
@@ -204,7 +206,8 @@ class MemoryPlugin:
     ) -> pb.GetResourcesAllocationResponse:
         """Return the current allocation of every container.
 
-        The resource manager uses the result to apply changed allocations, and to find containers without an allocation.
+        The resource manager uses the result to update the containers whose allocation has changed, and to find
+        containers without an allocation.
 
         :param request: not used
         :param context: the context of the gRPC call
@@ -263,7 +266,7 @@ class MemoryPlugin:
         return pb.PreStartContainerResponse()
 
     def get_pod_topology_hints(self, request: pb.PodResourceRequest, context: Context) -> pb.PodResourceHintsResponse:
-        """Not implemented: memory is allocated to containers.
+        """Not implemented, because the plugin allocates memory to containers and not to whole pods.
 
         :param request: not used
         :param context: the context of the gRPC call
@@ -272,7 +275,7 @@ class MemoryPlugin:
         raise NotImplementedError("memory is allocated to containers, not to pods")
 
     def allocate_for_pod(self, request: pb.PodResourceRequest, context: Context) -> pb.PodResourceAllocationResponse:
-        """Not implemented: memory is allocated to containers.
+        """Not implemented, because the plugin allocates memory to containers and not to whole pods.
 
         :param request: not used
         :param context: the context of the gRPC call

@@ -26,8 +26,8 @@ Response = TypeVar("Response", pb.ResourceHintsResponse, pb.ResourceAllocationRe
 def memory_request(message: pb.ResourceRequest, ceilings: Ceilings = DEFAULT_CEILINGS) -> Request | None:
     """Return what a container requests, or None for containers that get no memory.
 
-    No memory is allocated to init containers, which end before the other containers start, or to unknown container
-    types that a newer resource manager may send.
+    Init containers get no memory, because they end before the other containers start. A newer resource manager may send
+    container types that this plugin does not know. Such containers get no memory either.
 
     :raises QrmError: the message is incomplete, or the pod's annotations are invalid
     """
@@ -40,7 +40,7 @@ def memory_request(message: pb.ResourceRequest, ceilings: Ceilings = DEFAULT_CEI
         raise InvalidRequest(f"resource_requests: expected one resource, got {len(message.resource_requests)}")
     # The resource name in the request may differ from the name under which the plugin is registered.
     [(resource, quantity)] = message.resource_requests.items()
-    if not 0 <= quantity < _MOST_BYTES:  # also false for NaN
+    if not 0 <= quantity < _MOST_BYTES:  # this also rejects NaN
         raise InvalidRequest(f"resource_requests: expected a number of bytes for {resource}, got {quantity}")
     ceiling = ceilings.for_pod(message.pod_namespace, message.annotations)
     placement, exclusive = placement_of(message.annotations, ceiling=ceiling)
@@ -84,7 +84,7 @@ def answer(request: pb.ResourceRequest, response: Response) -> Response:
 
 
 def allocation_info(memory: NodeMemory, allocation: Allocation) -> pb.ResourceAllocation:
-    """Convert a container's allocation to the message that the resource manager applies.
+    """Convert a container's allocation to the gRPC message for the resource manager.
 
     The message includes a topology hint only if memory is reserved for the container on specific NUMA nodes. Sidecars
     get no hint, because they use the NUMA nodes of their main container.

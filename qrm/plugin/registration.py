@@ -60,7 +60,7 @@ class Registration:
         self._retry_at = -math.inf
 
     def next_step(self, now: float, socket: FileId | None, manager: FileId | None) -> Step:
-        """Return the next step, given the IDs of the plugin's and the manager's socket files (None if missing)."""
+        """Return the next step. `socket` and `manager` are the IDs of the two socket files, or None if missing."""
         due = now >= self._retry_at
         if self._socket is None:
             return Step.SERVE if due else Step.WAIT

@@ -50,8 +50,8 @@ class PluginStatus:
 class PluginServer:
     """Serves `handlers` on a socket, in the background.
 
-    The socket is in the resource manager's directory. If the socket is removed or replaced, for example together with
-    that directory, the server creates the socket again.
+    The socket is in the resource manager's directory. If the socket or the whole directory is removed or replaced, the
+    server creates the socket again.
 
     If the directory contains the manager's `kubelet.sock`, the server requests registration through `kubelet.sock`. It
     repeats the request when `kubelet.sock` is replaced or the request fails. Without a `kubelet.sock`, the manager
@@ -85,7 +85,7 @@ class PluginServer:
         return PluginStatus(since is not None, None if since is None else time.monotonic() - since, error)
 
     def start(self) -> None:
-        """Create the socket, and start a thread that keeps the plugin served and registered.
+        """Create the socket, and start a thread that recreates the socket and registers the plugin when necessary.
 
         If the socket cannot be created, `status` reports the reason, and the thread tries again.
         """

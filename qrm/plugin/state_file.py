@@ -23,8 +23,9 @@ _decoder = msgspec.json.Decoder(dict[str, dict[str, Allocation]])
 class StateFile:
     """A file that contains a line with a SHA-256 checksum, followed by the JSON document that the checksum covers.
 
-    Each `save` replaces the file atomically, so a process that is killed leaves either the old or the new file. Between
-    `open` and `close`, a lock file in the same directory keeps other processes from using the state file.
+    Each `save` replaces the file atomically. If the process is killed during a save, the file has either its old or its
+    new content. Between `open` and `close`, a lock file in the same directory keeps other processes from using the
+    state file.
     """
 
     def __init__(self, path: Path) -> None:
@@ -37,7 +38,7 @@ class StateFile:
         A damaged file is renamed to `*.damaged`, and no allocations are returned.
 
         :raises QrmError: another process uses the file
-        :raises OSError: the file cannot be read, or another user could have written it
+        :raises OSError: the file cannot be read, or cannot be trusted because another user could have written it
         """
         make_trusted_directory(self.path.parent)
         trusted_path(self.path)
@@ -102,7 +103,7 @@ def _checksum(document: bytes) -> bytes:
 
 
 def _decode(content: bytes) -> Pods:
-    """Return the allocations in the content of a state file. Raises ValueError if a single byte is wrong."""
+    """Parse the content of a state file, and return the allocations. Raises ValueError if even one byte is wrong."""
     checksum, _, document = content.partition(b"\n")
     if checksum != _checksum(document):
         raise ValueError("wrong checksum")

@@ -27,7 +27,7 @@ def read_topology(sys: Path = Path("/sys"), *, reserved: int = 0) -> tuple[NumaN
     A machine without NUMA is reported as one NUMA node. A NUMA node without CPUs gets the socket -1.
 
     :param sys: where sysfs is mounted
-    :param reserved: bytes that containers must leave to the system, taken from all nodes in equal parts
+    :param reserved: the bytes to reserve for the system. Each NUMA node contributes an equal share.
     """
     found = {}
     for directory in (sys / "devices/system/node").glob("node[0-9]*"):

@@ -28,11 +28,11 @@ _CHANGED = f"""\
 
 
 def manifests(certificate: bytes, key: bytes, *, namespace: str, failure_policy: str) -> list[dict[str, Any]]:
-    """Return the Secret with the certificate, and the ValidatingWebhookConfiguration that trusts it.
+    """Return a Secret that holds the certificate, and a ValidatingWebhookConfiguration that trusts the certificate.
 
     `certificate` must be self-signed, or be followed by the certificate of the authority that signed it. The API server
-    calls the webhook only when a request sets or changes the priority annotations, so other pods do not depend on the
-    webhook being available.
+    calls the webhook only when a request sets or changes the priority annotations. All other requests succeed even if
+    the webhook is down.
 
     :param certificate: the server's certificate, in PEM
     :param key: its private key, in PEM

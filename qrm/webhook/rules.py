@@ -21,7 +21,10 @@ class Decision(NamedTuple):
     problem: str = ""
     """Why the pod is rejected; "" if it is admitted."""
     field: str = ""
-    """The path of the invalid field, or "" if there is none, as when a valid priority is too high for the namespace."""
+    """The path of the invalid field, or "" if no field is invalid.
+
+    For example, the path is "" if the priority is valid but too high for the namespace.
+    """
     warnings: tuple[str, ...] = ()
 
 
@@ -35,9 +38,9 @@ class Rules:
     def decide(self, pod: Mapping[str, Any] | None, old: Mapping[str, Any] | None, *, namespace: str) -> Decision:
         """Decide whether to admit the creation or update of a pod.
 
-        An update that changes neither the QoS level nor the memory enhancement annotation is always admitted. So a pod
-        that was created before the webhook was installed, or before a rule became stricter, can still be updated and
-        deleted.
+        An update is always admitted if it changes neither the QoS level nor the annotation `memory_enhancement`. So an
+        existing pod can be updated and deleted even if it breaks the rules. Such a pod might have been created before
+        the webhook was installed, or before a rule became stricter.
 
         :param pod: `request.object` of the AdmissionReview; None if the pod is being deleted
         :param old: `request.oldObject`; None for a new pod

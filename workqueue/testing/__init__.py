@@ -1,8 +1,8 @@
 """Tools for testing work queues and the code that uses them.
 
-`~pysedna.testing.FakeClock` is a clock that only the test advances. `queue_machine` checks that a queue has the
-properties of `~workqueue.WorkQueue`, and calls the queue through a `QueueAdapter`. Only `queue_machine` and
-`RuleBroken` need Hypothesis, which is imported when one of them is first used.
+`~pysedna.testing.FakeClock` is a clock that moves only when the test advances it. `queue_machine` checks that a queue
+behaves like `~workqueue.WorkQueue`, and calls the queue through a `QueueAdapter`. Only `queue_machine` and `RuleBroken`
+need Hypothesis, which is imported when one of them is first used.
 """
 
 from __future__ import annotations

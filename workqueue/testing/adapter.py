@@ -32,7 +32,7 @@ class QueueCapabilities:
     """The features that a queue supports. The test tools neither use nor check a feature that is set to False."""
 
     order: bool = True
-    """`get` returns items in the order of `WorkQueue`. If False, any ready item may be next."""
+    """`get` returns items in the same order as `WorkQueue` does. If False, any ready item may be next."""
     priorities: bool = True
     """Items have priorities, and the adapter implements `priority`. If False, items are added with priority None."""
     delays: bool = True
@@ -151,8 +151,9 @@ class QueueAdapter(ABC):
     def start_get(self, limit: int, timeout: float | None) -> Call[list[int] | None]:
         """Start a blocking `get` in the background, and return as soon as that call is waiting or has finished.
 
-        The result of the call is the same as for `get`, or an empty list if `timeout` seconds pass on the queue's
-        clock. If `limit` is above 1, the call waits only for the first item, never for more items to fill the batch.
+        The call has the same result as `get`. If `timeout` seconds pass on the queue's clock first, the result is an
+        empty list. If `limit` is above 1, the call waits only for the first item, never for more items to fill the
+        batch.
 
         :param limit: the largest number of items to return, at least 1
         :param timeout: seconds to wait for an item; None waits without limit

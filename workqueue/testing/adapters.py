@@ -1,6 +1,6 @@
 """Adapters that let `queue_machine` test a `WorkQueue`, an `AsyncWorkQueue`, or a queue with the same interface.
 
-Each adapter creates its queue with a fake clock, a rate limiter whose delays start at one second, and metrics.
+Each adapter gives its queue a fake clock, metrics, and a rate limiter whose delays start at one second.
 """
 
 from __future__ import annotations
@@ -35,11 +35,11 @@ METRICS = (
 T = TypeVar("T")
 
 ROUNDS = 20
-"""The number of event loop iterations that is enough for every runnable task to run."""
+"""How many event loop iterations to run, so that every runnable task gets its turn."""
 
 
 class CommonAdapter(QueueAdapter):
-    """Base of the adapters for `WorkQueue` and `AsyncWorkQueue`: their settings and the methods that do not wait."""
+    """Base of the adapters for `WorkQueue` and `AsyncWorkQueue`. It has their settings and non-blocking methods."""
 
     queue: Any
 
@@ -102,7 +102,7 @@ class CommonAdapter(QueueAdapter):
 
 
 class WorkQueueAdapter(CommonAdapter):
-    """Adapter for a `WorkQueue`, or for the queue that `make` returns when called with the same arguments.
+    """Adapter for a `WorkQueue`, or for a compatible queue that `make` creates.
 
     Waiting calls run on their own threads, which end after `close`.
 
@@ -169,9 +169,9 @@ class TaskCall(Generic[T]):
 
 
 class AsyncWorkQueueAdapter(CommonAdapter):
-    """Adapter for an `AsyncWorkQueue`, or for the queue that `make` returns when called with the same arguments.
+    """Adapter for an `AsyncWorkQueue`, or for a compatible queue that `make` creates.
 
-    The adapter has its own event loop, which runs in the calling thread, and only while the adapter is being called.
+    The adapter has its own event loop. The loop runs in the calling thread, and only during a call of the adapter.
 
     :param make: a class or factory with the parameters of `AsyncWorkQueue`
     :param max_priority_age: seconds, passed to the queue; give `queue_machine` the same value

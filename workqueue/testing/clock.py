@@ -1,4 +1,4 @@
-"""`FakeClock`: a clock that only the test advances, for testing any code that takes a `workqueue.Clock`."""
+"""`FakeClock`: a clock that moves only when a test advances it. It can stand in for any `workqueue.Clock`."""
 
 from __future__ import annotations
 
@@ -22,8 +22,9 @@ class _Sleeper:
         self.wake = wake
 
     def is_due(self, now: float) -> bool:
-        # Floating-point rounding can make these two comparisons disagree, so accept either. The first suits callers
-        # that wait for a duration. The second suits callers that computed the timeout as a deadline minus `now()`.
+        # The two comparisons below are mathematically equal, but floating-point rounding can make them disagree, so
+        # accept either. The first is right for callers that wait for a duration. The second is right for callers that
+        # computed the timeout as a deadline minus `now()`.
         return now >= self._since + self._timeout or now - self._since >= self._timeout
 
 
@@ -73,14 +74,14 @@ class FakeClock(Clock):
         with self._changed:
             self._now += seconds
             due = [sleeper for sleeper in self._sleepers if sleeper.is_due(self._now)]
-        # Wake the waiting threads without holding the clock's lock, because waking a thread acquires its condition. The
-        # threads take the locks in the opposite order (they read the clock with the condition held), which could
-        # deadlock.
+        # Release the clock's lock before waking the threads, to avoid a deadlock. To wake a thread, we acquire its
+        # condition. But a thread reads the clock while it holds its condition, so it takes the two locks in the
+        # opposite order.
         for sleeper in due:
             sleeper.wake()
 
     def sleepers(self) -> int:
-        """Return the number of threads and tasks that wait with a timeout that has not passed."""
+        """Return how many threads and tasks are waiting with a timeout that has not yet expired."""
         with self._changed:
             return self._count_sleeping()
 
@@ -151,7 +152,8 @@ class FakeClock(Clock):
     def _enter(self, timeout: float, wake: Callable[[], None]) -> _Sleeper | None:
         """Register a thread or task that begins to wait, or return None if its timeout has already passed."""
         with self._changed:
-            # The timeout counts from this thread's last `now()`. Remove that reading, so that only one wait uses it.
+            # The timeout counts from when this thread last called `now()`.
+            # Forget that time, so that no later wait uses it.
             read_at = self._last_read.__dict__.pop("value", self._now)
             sleeper = _Sleeper(read_at, validate_seconds(timeout), wake)
             if sleeper.is_due(self._now):

@@ -1,7 +1,7 @@
 """`queue_machine`: a Hypothesis state machine that compares any work queue with `QueueModel`.
 
 Hypothesis runs random sequences of adds, gets, cancellations, blocking calls, shutdowns and clock changes on both the
-queue and the model. If a sequence fails, Hypothesis shrinks it, and the `RuleBroken` error lists the remaining steps.
+queue and the model. If a sequence fails, Hypothesis shrinks it, and the `RuleBroken` error lists the shrunk sequence.
 """
 
 from __future__ import annotations
@@ -58,8 +58,8 @@ def queue_machine(
     :param capabilities: the features that the queue supports; by default all features of `WorkQueue`
     :param max_priority_age: the queue's `max_priority_age` in seconds, or None if the queue orders strictly by
         priority. Choose a few seconds, so that items often reach that age
-    :param retry_delay: returns the delay in seconds of the queue's rate limiter for a number of earlier failures; by
-        default the delay doubles from 1 s up to 1000 s
+    :param retry_delay: a function that takes an item's number of earlier failures, and returns the delay in seconds
+        that the queue's rate limiter should choose. By default, the delay doubles from 1 s up to 1000 s
     :param call_timeout: how many real seconds to wait for a blocking call that is expected to end
     :raises TypeError: on the first example, if the adapter lacks a method that the capabilities need
     """
@@ -139,8 +139,8 @@ def _timeouts(machine: _QueueMachine) -> st.SearchStrategy[float | None]:
 def _seconds(machine: _QueueMachine) -> st.SearchStrategy[int]:
     """Draw how many whole seconds to advance the clock.
 
-    The result often moves the clock to just before, exactly at or just after the time when an item becomes due or
-    reaches `max_priority_age`.
+    The interesting times are those at which an item becomes due or reaches `max_priority_age`. The result often moves
+    the clock exactly to such a time, or to one second before or after it.
     """
     model, ages = machine.model, machine.settings_of_queue.max_priority_age
     turns = [entry.due for entry in model.waiting().values()]
@@ -230,7 +230,7 @@ class _QueueMachine(RuleBasedStateMachine):
     @precondition(lambda self: self.settings_of_queue.max_priority_age is not None and self.model.ready())
     @rule(item=item_drawn, seconds=_from_machine(_seconds), count=st.integers(1, 2 * AGEING_INTERVAL))
     def flood(self, item: int, seconds: int, count: int) -> None:
-        """Add and process a high-priority item repeatedly, so that other items are handed out only due to their age."""
+        """Add and process a high-priority item repeatedly, so that other items get a turn only through their age."""
         self.advance(seconds)
         for _ in range(count):
             self.add(item, 3)
@@ -322,8 +322,8 @@ class _QueueMachine(RuleBasedStateMachine):
     def advance(self, seconds: int) -> None:
         until = self.model.now + seconds
         waiting: Sequence[_Get | _Drain] = [*self.gets, *self.drains]
-        # Advance in steps that end at the deadlines of the waiting calls. After one large step, it would be uncertain
-        # whether an item became ready before or after a call timed out.
+        # Advance the clock in steps, and stop at the deadline of each waiting call. With one large step, we could not
+        # tell whether an item became ready before or after a call timed out.
         stops = {min(call.deadline, until) for call in waiting} | {until}
         for stop in sorted(stops):
             step = stop - self.model.now
@@ -385,8 +385,8 @@ class _QueueMachine(RuleBasedStateMachine):
     def check_gets(self) -> None:
         """Check the waiting calls of `get`.
 
-        The calls must have received the ready items. A call that received no item must not have ended, unless it timed
-        out or the queue was shut down.
+        If items are ready, the waiting calls must have received them. A call that received no item must still be
+        waiting, unless it timed out or the queue was shut down.
         """
         if not self.gets:
             return

@@ -45,7 +45,7 @@ class ActiveItem:
 
 
 def exponential(failures: int) -> float:
-    """Return the delay for a number of earlier failures: 1, 2, 4 ... 1000 seconds."""
+    """Return the delay in seconds (1, 2, 4 ... 1000) for an item that has already failed `failures` times."""
     return min(2.0**failures, 1000.0)
 
 
@@ -53,7 +53,7 @@ class QueueModel:
     """Models a work queue with the given settings. Items are ints.
 
     :param max_priority_age: see `WorkQueue`; None orders strictly by priority
-    :param retry_delay: returns the rate limiter's delay in seconds for a number of earlier failures
+    :param retry_delay: takes an item's number of earlier failures, and returns the rate limiter's delay in seconds
     """
 
     def __init__(

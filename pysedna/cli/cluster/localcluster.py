@@ -139,7 +139,7 @@ def _run(program: tuple[str, ...], kubeconfig: Path) -> int:
     while not ended:
         if signal.sigwait([*STOP_SIGNALS, signal.SIGCHLD]) in (signal.SIGTERM, signal.SIGHUP):
             os.kill(process, signal.SIGTERM)
-        # Do not block, because the program might still be running: a SIGCHLD can also come from a pod's process.
+        # Do not block in `waitpid`. The SIGCHLD may have come from a pod's process while the program is still running.
         ended, code = os.waitpid(process, os.WNOHANG)
     status = os.waitstatus_to_exitcode(code)
     return status if status >= 0 else 128 - status

@@ -32,7 +32,7 @@ class ModuleLocation:
     argument: str
     """The path of a file, or the name of a module."""
     directory: Path = Path()
-    """The directory that is searched for a module, along with its subdirectory `src`, before the installed packages."""
+    """The directory in which to look for a module first. Its subdirectory `src` is searched too."""
 
     def __str__(self) -> str:
         return self.argument

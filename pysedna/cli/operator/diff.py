@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 _ERROR = 2
 _SLOW_SECONDS = 1.0  # the progress bar appears after this time
-_NAMED = 5  # objects with identical changes are shown once, and up to this many of the other objects are listed by name
+_NAMED = 5  # if objects have identical changes, one is shown in full, and up to this many others are listed by name
 _COLORS = {
     "create": "green",
     "change": "yellow",
@@ -79,18 +79,18 @@ def command(**values: Any) -> None:
     CONTROLLER is a file or a module, as for `pysedna run`. You do not have to stop the deployed operator. You need the
     same permissions as the operator, because each write is sent to the API server as a dry run.
 
-    Your functions are really executed. Writes through pysedna's clients become dry runs. Exec, proxies and raw writes
-    are blocked, as are lifespans, other network connections and subprocesses. If something is blocked, the object is
-    reported as not previewed. Finalizers, tasks, runnables and the webhooks of CONTROLLER do not run. Log messages and
-    printed output are discarded.
+    Your functions are really executed. Writes through pysedna's clients become dry runs. Exec requests, proxy requests
+    and raw writes are blocked. So are lifespans, other network connections and subprocesses. If something is blocked,
+    the object is reported as not previewed. Finalizers, tasks, runnables and the webhooks of CONTROLLER do not run. Log
+    messages and printed output are discarded.
 
     Some side effects cannot be blocked: file access, processes that multiprocessing spawns, libraries that connect
     from C (such as psycopg, grpcio and uvloop), and programs that find the cluster without $KUBECONFIG. Your code
     should skip these if context.dry_run is true.
 
     The exit code is 0 without changes, 1 with changes, and 2 if a write is rejected or an object was not previewed.
-    An object also counts as not previewed if its result may be incomplete, for example because the reconcile function
-    returns before apply_children or changes a custom object.
+    An object also counts as not previewed if its result may be incomplete. For example, that happens if the reconcile
+    function changes a custom object, or returns before it calls apply_children.
     """
     import msgspec
 
@@ -149,8 +149,8 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
 
     restrict_process(dry_run, allow_side_effects=options.allow_side_effects, kubeconfig=options.kubeconfig)
     with connect(options.kubeconfig, options.context) as client:
-        # `restrict_process` blocks connections outside the cluster. Send one request before the operator's code runs,
-        # so that the guard installed by that function learns which connections go to the cluster.
+        # `restrict_process` blocks all connections except those to the cluster, but it first has to learn which
+        # connections these are. So send one request to the cluster before the operator's code runs.
         client.raw("GET", "/version")
         module, name = ControllerModule(options.controller), options.name or options.controller.default_name
         # Check that each namespace exists. Otherwise a misspelled namespace would only be reported as empty.
@@ -234,7 +234,7 @@ def render(previews: Sequence["Preview"], warnings: Sequence[str], summary: "Sum
     parts = [f"{counts[name]} {words[counts[name] != 1]}" for name, words in _COUNTS.items() if counts[name]]
     parts = ["no changes", *parts] if summary.exit_code == 0 else parts
     yield click.style(f"{summary.objects} object{'s' * (summary.objects != 1)}: {', '.join(parts)}", bold=True)
-    # List every object that would lose data at the very end, because earlier output may have scrolled off the screen.
+    # End with a list of the objects that would lose data, because earlier output may have scrolled off the screen.
     for name in summary.objects_losing_data:
         yield click.style(f"  {name} would lose data", fg="red", bold=True)
 

@@ -44,7 +44,7 @@ def field_hints(manager: Manager, crds: Sequence[Json]) -> list[str]:
 
 
 class ClusterHints:
-    """A runnable that logs a hint if the cluster lacks a CRD, or a field of a CRD, that the controllers need.
+    """A runnable that logs a hint if a required CRD is missing from the cluster or lacks a required field.
 
     `crds` are the CRDs that the controller module defines. The runnable detects a missing CRD from the state of the
     manager's caches, so it also works if the API server is unreachable at first. If the CRD of a class is not in
@@ -92,14 +92,14 @@ class ClusterHints:
 
 
 def add_hints(manager: Manager, crds: Sequence[Json]) -> None:
-    """Log the hints that can be derived from `crds` now. Add a runnable for the hints that need the cluster."""
+    """Log the hints that follow from `crds` alone. Add a runnable that logs the hints that depend on the cluster."""
     for hint in field_hints(manager, crds):
         _log.warning("%s", hint)
     manager.add(ClusterHints(manager, crds), needs_leadership=False, needs_caches=False)
 
 
 def _classes(manager: Manager) -> list[type]:
-    """Return the classes of the kinds that the manager watches or has webhooks for."""
+    """Return the model classes that the manager uses in its watches and webhooks."""
     watches = [cache.options for controller in manager.controllers() for cache in controller.caches]
     kinds = [each.kind for each in (*watches, *manager.webhooks()) if isinstance(each, Watch | Webhook)]
     return [kind for kind in dict.fromkeys(kinds) if isinstance(kind, type)]

@@ -1,4 +1,4 @@
-"""Finds the fields of a class that are missing from a hand-written CRD schema. Does no I/O.
+"""Finds fields that a class declares but its hand-written CRD schema lacks. Does no I/O.
 
 The API server drops such fields, so the operator would always read their default values.
 """
@@ -16,8 +16,8 @@ import msgspec
 from informers import Json
 
 _IN_EVERY_KIND = ("apiVersion", "api_version", "kind", "metadata")
-# Fields that a class inherits from these packages are not checked against the CRD. A CRD is allowed to omit the fields
-# of pysedna's `Status`, and the models of lightkube and the Kubernetes client might be newer than the CRD.
+# If a class inherits a field from one of the packages below, the field is not checked against the CRD. A CRD may omit
+# the fields of pysedna's `Status`, and the models of lightkube and the Kubernetes client might be newer than the CRD.
 _LIBRARIES = ("pysedna.controller.", "lightkube.", "kubernetes.")
 
 

@@ -95,10 +95,10 @@ def command(**values: Any) -> None:
     CONTROLLER is a file such as controller.py, or a module such as my_operator.main. A module is looked up in the
     current directory, in src, and among the installed packages.
 
-    CONTROLLER must have a function `setup(manager)`, which adds the controllers to the manager. The CRDs of CONTROLLER
-    are taken from its variables that hold a CRD or a list of only CRDs, such as `CRD = crd(BackupPlan)`. If a
-    reconciler creates CRDs as its children, the command uses only the CRDs of reconciled kinds and the CRDs in the
-    variable `CRD`.
+    CONTROLLER must have a function `setup(manager)`, which adds the controllers to the manager. The command finds the
+    CRDs of CONTROLLER in its variables, such as `CRD = crd(BackupPlan)`. A variable counts if it holds a CRD, or a list
+    that contains only CRDs. If a reconciler creates CRDs as its children, the command uses only the CRDs of reconciled
+    kinds and the CRDs in the variable `CRD`.
 
     Processes with different values of --namespace use different Leases, so they can be active at the same time.
 
@@ -160,9 +160,9 @@ def _run(options: RunOptions) -> None:
 
     def setup(manager: "Manager") -> None:
         # The module's `setup` might send requests for the module's own kinds. So before calling `setup`, install the
-        # CRDs that are in the variable `CRD` and have a single version. The other CRDs must wait, because only `setup`
-        # reveals whether a CRD in another variable is the child of a reconciler, and whether a CRD with several
-        # versions needs the conversion webhook.
+        # single-version CRDs from the variable `CRD`. The other CRDs must wait until `setup` has run. A CRD in another
+        # variable might be the child of a reconciler, and a CRD with several versions might need the conversion
+        # webhook. Only `setup` reveals whether that is the case.
         named = crds_in(controllers.variables.get("CRD")) if options.install_crds else []
         early = [crd for crd in named if len(crd["spec"]["versions"]) == 1]
         _install(manager.client, early)
@@ -219,7 +219,7 @@ def _serve_webhooks(
     if options.local and (paths or options.reload):
         from pysedna.testing import local_webhooks
 
-        # `keep=True` leaves the webhooks registered during a reload, so that no write is admitted unchecked.
+        # `keep=True` leaves the webhooks registered during a reload, so that no write can bypass them.
         with control_plane_errors():
             servers.enter_context(local_webhooks(manager, crds=crds, keep=True))
         if paths:
@@ -289,8 +289,8 @@ def _restart_on_change(options: RunOptions, locations: Sequence[Path]) -> None:
 
     def needs_restart(change: Change, path: str) -> bool:
         # If the controller is not in a package, only Python files cause a restart, because other files might be logs.
-        # The default filter ignores all paths that contain .venv. Give it a relative path, so that a package installed
-        # in .venv is still watched.
+        # The default filter of watchfiles ignores all paths that contain .venv. Give the filter a relative path, so
+        # that a package installed in .venv is still watched.
         return (bool(packages) or path.endswith(".py")) and is_relevant(change, relative(path))
 
     stop = threading.Event()

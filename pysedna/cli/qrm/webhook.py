@@ -127,7 +127,7 @@ def _limit_fragmentation() -> None:
 
 
 def handlers(rules: "Rules") -> dict[str, "Handler"]:
-    """Return a dict that maps the webhook's path to the handler that validates pods with these rules."""
+    """Return a dict that maps the webhook's URL path to its handler. The handler validates pods against `rules`."""
     from informers.kinds import POD
     from pysedna.admission.functions import handler
     from pysedna.controller import Webhook

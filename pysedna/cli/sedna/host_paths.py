@@ -1,4 +1,4 @@
-"""The option `--allowed-host-path`, which limits the node paths that jobs may use. For `manager` and `validate`."""
+"""The option `--allowed-host-path` of `manager` and `validate`. It limits which paths on a node a job may use."""
 
 from typing import TYPE_CHECKING
 

@@ -1,6 +1,7 @@
 """`pysedna manager`: runs the Sedna Global Manager.
 
-The command runs the controllers that `pysedna.cli.sedna.plugins` finds, so other packages can add controllers.
+The command runs all controllers that the module `pysedna.cli.sedna.plugins` finds. Other packages can therefore add
+controllers as plug-ins.
 """
 
 import logging
@@ -123,8 +124,8 @@ def command(
         "storage_initializer_image": storage_initializer_image or None,
         "hub_image": hub_image or None,
     }
-    # Edge nodes authenticate with the service account of --edge-account. Forbid that account for workers, because a
-    # worker that ran with it could impersonate its node.
+    # Edge nodes authenticate with the service account that --edge-account names. Worker pods must not use that account,
+    # because a worker could then impersonate its node.
     if edge_layer.edge_account:
         reserved_accounts += (edge_layer.edge_account,)
     job_options = JobOptions(
@@ -147,7 +148,7 @@ def command(
 
 
 def _warn_without_crds(manager: "Manager") -> None:
-    """Log how to install the CRDs if the kind of a controller is missing. The manager waits until the CRDs exist."""
+    """Log how to install the CRDs if a controller's CRD is missing. The manager waits until the CRDs exist."""
     from informers import InformersError, KindNotFoundError
 
     for controller in manager.controllers():

@@ -1,8 +1,9 @@
-"""The controllers of `pysedna manager`, which are the entry points of the group `pysedna.controllers`.
+"""Loads the controllers of `pysedna manager` from the entry point group `pysedna.controllers`.
 
-Sedna's own controllers and those of plug-ins are found in the same way. Each entry point is a function
+Sedna's own controllers and the controllers of plug-ins are found in the same way. Each entry point is a function
 `setup(manager, *, options, sink)` that adds a controller to a manager. The commands `crds`, `validate` and `status`
-call the same functions on a manager that never runs, so they know the same kinds as `pysedna manager`.
+call the same functions with a manager that never runs. These commands therefore know the same kinds as
+`pysedna manager`.
 """
 
 import sys
@@ -45,7 +46,7 @@ class Installed:
     """What the installed controllers declare.
 
     :param job_kinds: the job kinds that the setup functions pass to `add_job_controller`
-    :param plugin_crds: the CRDs in the module-level variables of the modules that the entry points refer to
+    :param plugin_crds: the CRDs that the plug-ins define in module-level variables of their entry point modules
     :param failures: the error messages of controllers that cannot be loaded, keyed by distribution name
     """
 
@@ -95,7 +96,7 @@ def inspect_controllers() -> Installed:
 def _in_category(crd: "Json") -> "Json":
     """Return the CRD with the category `sedna` added.
 
-    `pysedna status` uses the category to find a job kind even on a machine where its plug-in is not installed.
+    With this category, `pysedna status` can find a job kind even if the kind's plug-in is not installed locally.
     """
     from pysedna.sedna.api.common import CATEGORY
 
@@ -129,7 +130,7 @@ def _load(entry: "EntryPoint") -> Setup:
 
 @contextmanager
 def _code_of_plugin(entry: "EntryPoint", action: str) -> Iterator[None]:
-    """Keep what a plug-in prints out of the command's output, and turn its exception or exit into a Failure."""
+    """Keep a plug-in's prints out of the command's output. Raise Failure if the plug-in raises an error or exits."""
     try:
         with redirect_stdout(sys.stderr):
             yield

@@ -22,9 +22,9 @@ def command(files: tuple[str, ...], host_paths: "HostPaths") -> None:
 
     FILE can also be `-` for standard input, or a folder, whose .yaml files are then checked.
 
-    The command applies the validation rules of the API server and of the controllers. It knows the kinds of Sedna and
-    of the installed plug-ins, and does not check other custom resources. Each mistake is reported with its file, line
-    and field. Objects that a manifest refers to are not looked up. Pass the same --allowed-host-path as to the manager.
+    The command checks the validation rules of the API server and of the controllers. It knows the kinds of Sedna and of
+    the installed plug-ins, and does not check other custom resources. Each mistake is reported with its file, line and
+    field. Objects that a manifest refers to are not looked up. Use the same --allowed-host-path as for the manager.
     """
     from informers.support import needs_extra
 

@@ -1,4 +1,4 @@
-"""Makes the stored children of an owner match the desired children, and reports when they are ready.
+"""Makes the stored children of an owner match the desired children, and reports when the children are ready.
 
 Terms used in this package:
 
@@ -8,7 +8,7 @@ Terms used in this package:
   depend on each other and are written or deleted concurrently.
 - An owner has *opted out* if the function `manages`, an option of `Manager.reconciler`, now returns False for it.
 
-One reconcile goes through these steps, which `child_set` drives:
+One reconcile goes through these steps. The module `child_set` runs the steps, and uses the modules named here:
 
 1. `desired` validates and normalizes the manifests that were passed to `Context.apply_children`.
 2. `order` sorts each stage into waves. A stage starts when the previous stage is ready, see `readiness`.
@@ -19,8 +19,8 @@ One reconcile goes through these steps, which `child_set` drives:
 4. After the reconcile function has returned, `retention` selects the children that are no longer desired, and `pruner`
    deletes them.
 
-Children that an earlier operator created may be missing from our caches. `handed_over` finds them for
-`Context.children`.
+Children that an earlier operator created may be missing from our caches. The module `handed_over` finds these children,
+so that `Context.children` can return them.
 
 Jobs, Secrets and StatefulSets add rules of their own to these steps, see `kinds`. Every write to the owner goes through
 `owner.OwnerHandle`.
@@ -34,7 +34,7 @@ Invariants:
   and a creation requires that the child does not exist. A stale cache can therefore cause a conflict, but cannot make
   us overwrite or delete another owner's object.
 - An unchanged manifest is not applied again, unless another client has changed or removed one of our fields.
-- A paused child is not deleted, and its content is not written, see `pause`.
+- If a child has the annotation pysedna.io/paused, we do not delete the child or write its content, see `pause`.
 - Replacing a child never deletes a PersistentVolumeClaim, a PersistentVolume, a Namespace or a CRD.
 - Nothing is pruned until the reconcile function has declared all desired children.
 - A child is pruned only if its tracking annotations contain this owner's uid. The one exception is a reconciler with

@@ -2,7 +2,7 @@
 
 Pods are not cached, because a cluster has too many. We list the pods only after a workload has stopped making progress,
 so a normal rollout costs no request. A pod can go from one problem to the next without any change to its workload, so
-we repeat the list at growing intervals.
+we list the pods again at growing intervals.
 
 The reasons that we find (the *causes*) end up in the owner's status. As in `readiness`, the messages leave out values
 such as times and restart counts. Such values would trigger status writes although the workload has made no progress.
@@ -55,12 +55,12 @@ class Stall:
 
 
 def follow(last: Stall | None, workload: Object, state: Readiness, reported: str, attempt: Attempt) -> Stall | None:
-    """Return the `Stall` (the record of an unready state) of a child, and search its pods for the cause when due.
+    """Return a `Stall` that records the unready state of a child. If a search is due, look for the cause in its pods.
 
     Also schedule the next search. Return None if pods cannot explain why the child is not ready.
 
     :param last: the `Stall` from the previous reconcile of the owner
-    :param reported: the reason for the unreadiness that the owner's status currently gives for this child
+    :param reported: the cause that the owner's status currently reports for this child
     """
     is_workload = (workload.api_version, workload.kind) in WORKLOADS
     if not is_workload or workload.deletion_timestamp or _is_healthy_job(workload):
@@ -104,7 +104,7 @@ def _search(workload: Object, client: Client) -> str:
     if not (pods := _suspects(workload, [*listed])):
         # If pods cannot be created, a Deployment says so in its status. The other kinds only record an Event.
         rejection = "" if workload.kind == "Deployment" else _event_message(workload, "FailedCreate", client)
-        # Drop the beginning of the message, which has a new random pod name at each attempt to create the pod.
+        # Drop the beginning of the message. It contains a random pod name, which changes with each attempted creation.
         return rejection and f"a pod cannot be created: {re.sub(r'^.*? is (forbidden|invalid): ', '', rejection)}"
     if problem := next(filter(None, map(_problem, pods)), ""):
         return problem

@@ -1,4 +1,4 @@
-"""Pure functions that distinguish changes to a manifest by its author from changes to the child by admission control.
+"""Pure functions that tell whether the author has changed a manifest, or admission control has changed the child.
 
 For example, an admission policy may rewrite the image of a new Job to point to a mirror. The image is immutable, so
 from then on the server rejects our unchanged manifest. Neither the child nor its managedFields show the value that we
@@ -23,7 +23,7 @@ from pysedna.controller.children.desired import Desired
 Path = tuple[str | int, ...]  # such as ("spec", "containers", 0)
 
 # The maximum number of manifest parts that get a digest. Most kinds need few digests, because their immutable fields
-# are directly below the spec. A pod spec needs many, because it mixes immutable and mutable fields at any depth.
+# are direct fields of the spec. A pod spec needs many, because it mixes immutable and mutable fields at any depth.
 _FEW_PARTS, _MANY_PARTS = 16, 512
 
 
@@ -46,7 +46,7 @@ def unchanged(desired: Desired, stored: Object) -> set[Path]:
 
 
 def with_admitted_values(desired: Desired, stored: Object, manager: str) -> Json:
-    """Return the content of the manifest, with the stored values for the parts that its author has not changed.
+    """Return the content of the manifest, but with the stored value for each part that the author has not changed.
 
     If another client has edited or removed a value, the manifest's value is used instead, so that drift is repaired.
     """

@@ -36,7 +36,7 @@ from pysedna.controller.loop.request_pool import Task
 
 Given = Sequence[tuple[Child, Json]]  # the children of a stage, each paired with its JSON form
 
-_EDITABLE = ("labels", "annotations", "finalizers")  # the metadata that a reconcile may edit in a child it has read
+_EDITABLE = ("labels", "annotations", "finalizers")  # the metadata that the reconcile function may edit in a child
 _DISCOVERY_SECONDS = 0.5  # how long to wait for the server to serve a kind whose CRD is already established
 
 
@@ -57,7 +57,7 @@ class ChildSet:
         self._read: dict[tuple[str, str], Object] = {}
         self._definitions: dict[tuple[str, str], Desired] = {}  # the desired CRDs, by the group and kind they define
         self._rules: dict[tuple[str, str], KindRules] = {}  # the `KindRules` of the desired children, by group and kind
-        self._unserved: list[ChildId] = []  # the children whose kind the server is about to serve
+        self._unserved: list[ChildId] = []  # the children whose CRD exists, but is not established yet
         self._listed: dict[tuple[str, str], set[str]] = {}  # the uids that `current` has returned, by group and kind
         self._failed_writes: list[FailedWrite] = []
         self._earlier_failures = 0  # how many of `_failed_writes` are from earlier calls of `apply`
@@ -162,7 +162,7 @@ class ChildSet:
         return self._engine.kinds.stored(self.owner.latest)
 
     def _record_keepers(self) -> Iterator[tuple[KindRules, list[Outcome]]]:
-        """Yield the `KindRules` and the children's outcomes for each kind that keeps state in an owner annotation.
+        """For each kind that keeps state in an annotation of the owner, yield its `KindRules` and its outcomes.
 
         A kind is included if the owner already has its annotation, or if a child of that kind is desired.
         """
@@ -252,7 +252,7 @@ class ChildSet:
         return info.namespaced, "scale" in info.subresources
 
     def _origin(self, child: Desired, metadata: Json) -> Object | None:
-        """Return the stored object that the reconcile function read and then passed to `apply_children` as `child`.
+        """Return the stored object behind `child`, if the reconcile function has read that object and passed it back.
 
         Return None if `child` is a new manifest, or a copy of a different object.
         """
@@ -344,8 +344,8 @@ class ChildSet:
         if is_current and not lacks_finalizer:
             self._client.memory.fights.rest(child.id)
             return False
-        # Postpone a child that refers to another child that we could not write. For example, if a Secret has turned out
-        # to belong to another owner, our pod must not mount that Secret.
+        # If this child refers to a child that we could not write, postpone this child. For example, if a Secret has
+        # turned out to belong to another owner, our pod must not mount that Secret.
         if unwritten and (needed := [address for address in references(child.manifest) if address in unwritten]):
             outcome.waiting = f"it depends on {unwritten[min(needed)]}"
         definition = None if self._attempt.dry_run else self._definitions.get(child.id[:2])
@@ -385,7 +385,7 @@ class ChildSet:
 
 
 def _edit(read: Object, child: Child, data: Json) -> Json:
-    """Return a merge patch with the changes that the reconcile function made to `read` to produce `child`."""
+    """Return a merge patch from `read` to `child`, which holds the edits that the reconcile function has made."""
     stored = read.to_dict()
     before = stored if isinstance(child, Mapping) else to_json(from_object(read, type(child)))
     if before == data:

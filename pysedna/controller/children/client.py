@@ -1,4 +1,4 @@
-"""`ChildClient`: sends single writes that `plan` has decided on, and logs them."""
+"""`ChildClient`: sends and logs the individual writes that the module `plan` has chosen."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pysedna.controller.helpers.ownership import write_checked
 from pysedna.controller.loop.guarded_backend import is_held
 from pysedna.controller.loop.own_versions import ABSENT
 
-_UNWATCHED_SECONDS = 10.0  # how often to check whether a terminating child that is not cached is gone
+_UNWATCHED_SECONDS = 10.0  # if a terminating child is not cached, we check at this interval whether the child is gone
 
 
 class ChildClient:
@@ -28,7 +28,7 @@ class ChildClient:
         self._resources: dict[tuple[str, str], Resource] = {}
 
     def resource(self, kind: tuple[str, str]) -> Resource:
-        """Return the resource of a kind, configured to keep the managedFields of the objects that it returns."""
+        """Return the `Resource` client for a kind. The objects that this client returns keep their managedFields."""
         if kind not in self._resources:
             self._resources[kind] = self._attempt.client.resource(kind).with_managed_fields()
         return self._resources[kind]
@@ -36,7 +36,7 @@ class ChildClient:
     def send(self, kind: GroupVersionKind, child: ChildId, write: Write, *, quietly: bool = False) -> Object | None:
         """Send one write, and return the child as the server has stored it; None if the child is gone.
 
-        :param quietly: if the write is an apply, drop its watch event so that it triggers no reconcile
+        :param quietly: if the write is an apply, drop its watch event so that the event triggers no reconcile
         """
         self.owner.check_not_deleted_meanwhile()
         resource, manager = self.resource(kind), write.manager or self._engine.name
@@ -74,7 +74,7 @@ class ChildClient:
         return write_checked(self.resource(kind), child.key, child, write)
 
     def check_creatable(self, kind: tuple[str, str], body: Json) -> None:
-        """Raise if the server would reject the creation of `body`, as found by a dry run.
+        """Create `body` in a dry run, and raise if the server rejects the creation.
 
         This check keeps us from deleting a child that we could not create again.
         """

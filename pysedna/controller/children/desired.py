@@ -84,8 +84,8 @@ def desired(
     )
     if namespaced and not key.namespace:
         raise ValueError(f"a child {kind} needs a metadata.namespace: {owner} has none")
-    # A manifest with a uid was copied from a stored object. Its finalizers and owners belong to the original, so keep
-    # only its labels and annotations.
+    # A manifest with a uid was copied from a stored object. The copied finalizers and owner references belong to that
+    # object, so keep only the copied labels and annotations.
     metadata = manifest["metadata"] = {
         name: given[name] for name in _COPIED[: 2 if given.get("uid") else 4] if given.get(name)
     }
@@ -139,8 +139,8 @@ def _normal(value: Json | list[Any]) -> Any:
     Nulls are removed because None means "not set", as in a model class. Applying a null would instead take the field
     from its field manager and reset the field.
 
-    Tracking annotations are removed at any depth because one in a pod template would restart the pods whenever its
-    value changes.
+    Tracking annotations are removed at any depth because they could end up in a pod template. There, each change to
+    their values would restart the pods.
     """
     if isinstance(value, list):
         return [_normal(item) if type(item) in (dict, list) else item for item in value]

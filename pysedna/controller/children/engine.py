@@ -1,4 +1,4 @@
-"""`Engine`: the part of a reconciler that the package `children` needs. It lives as long as the reconciler."""
+"""`Engine`: the reconciler's state that the package `children` needs. An engine lives as long as its reconciler."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ still sent. The failure is collected, and the failed write gets a backoff of its
 With ``check=False``, the reconcile function receives the failures as values. Otherwise `escalate` raises the first
 failure. How a write is retried depends on how the reconcile ends:
 
-- If the reconcile returns, the write waits for its own backoff, and the key is requeued for the end of that backoff.
+- If the reconcile returns, the write waits for its own backoff. The owner is reconciled again when that backoff ends.
 - If the reconcile raises, the controller retries the whole reconcile with the controller's backoff. A second backoff is
   then unnecessary, so we end the separate backoff of each write that was passed to `escalate`.
 """

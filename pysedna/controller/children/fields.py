@@ -24,9 +24,9 @@ Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
 
 _BEFORE_FIRST_APPLY = "before-first-apply"  # the manager that the server assigns if an object had no managedFields
 HEAD = ("apiVersion", "kind", "metadata")
-# Fields that `inherit` does not take over from a former field manager. The cluster fills in these fields, but after a
-# restore from a backup, managedFields attribute them to the client that wrote the whole object. If we took them over,
-# our next apply would remove them.
+# `inherit` does not take over the following fields from a former field manager. The cluster fills in these fields. But
+# after a restore from a backup, managedFields list them under the client that restored the object. If we took them
+# over, our next apply would remove them.
 _NOT_INHERITED = (
     *("f:caBundle", "f:clusterIP", "f:clusterIPs", "f:finalizers", "f:healthCheckNodePort", "f:nodePort"),
     *("f:kubectl.kubernetes.io/restartedAt", "f:status"),
@@ -116,7 +116,7 @@ def lost(manifest: Any, fields: Mapping[str, Any] | None, stored: Any) -> Path |
     if manifest == stored:
         return None
     if fields is None:
-        return None if manifest == [] and not stored else ()  # managedFields never list an empty list, so it is no loss
+        return None if manifest == [] and not stored else ()  # an empty list never appears in managedFields
     if isinstance(manifest, dict):
         present = stored if isinstance(stored, dict) else {}
         for name, value in manifest.items():
@@ -223,7 +223,7 @@ def move_to_version(stored: Json, old: str, new: str) -> list[Json] | None:
 
 
 def claim_obstacles(stored: Json, manifest: Json, manager: str, rejected_fields: Iterable[str]) -> list[Json] | None:
-    """Return managedFields in which `manager` takes over the stored fields that make an apply of `manifest` fail.
+    """Return managedFields in which `manager` takes over the stored fields that block an apply of `manifest`.
 
     The next apply then removes these fields. Return None if no such field is found. There are two cases:
 
@@ -248,7 +248,7 @@ def claim_obstacles(stored: Json, manifest: Json, manager: str, rejected_fields:
 
 
 def _claim_extra(names: list[str], manifest: Any, stored: Any, ours: Json, others: list[Json]) -> None:
-    """Take over the first field on the path `names` that `manifest` lacks, so that the next apply removes it."""
+    """Follow the path `names` to the first field that `manifest` lacks. Take it over, so the next apply removes it."""
     name, *below = names
     if not (isinstance(manifest, dict) and isinstance(stored, dict) and name in stored):
         return
@@ -264,10 +264,10 @@ def _claim_extra(names: list[str], manifest: Any, stored: Any, ours: Json, other
 
 
 def _claim_replacements(manifest: Any, ours: Json, theirs: Json, stored: Any) -> None:
-    """Move the fields that have replaced a part of `manifest` from `theirs` to `ours`, which are both FieldsV1.
+    """Take over the fields with which another manager has replaced a part of `manifest`.
 
-    If a stored map or list lacks an entry of the manifest, the entries that the other manager has added to that map or
-    list count as replacements.
+    The fields move from `theirs` to `ours`, which are both FieldsV1. Suppose that a stored map or list lacks an entry
+    of the manifest. Every entry that the other manager has added to that map or list then counts as a replacement.
     """
     if isinstance(manifest, dict) and isinstance(stored, dict):
         lacks = any(name not in stored and f"f:{name}" not in ours for name, value in manifest.items() if value != [])
@@ -324,7 +324,7 @@ def _has(entry: Json, path: Path) -> bool:
 
 
 def _shares(value: Any, fields: Json) -> bool:
-    """Return whether the manager of `fields` (a FieldsV1 set) has set any field of `value`, or created a map in it."""
+    """Return whether `fields` (a FieldsV1 set) shows that its manager has set a field or created a map in `value`."""
     for member, below in fields.items():
         part = part_of(value, member)
         created = "." in below and member not in ("f:labels", "f:annotations")
@@ -334,7 +334,7 @@ def _shares(value: Any, fields: Json) -> bool:
 
 
 def _desired_fields(value: Any, fields: Json, stored: Any) -> Json:
-    """Return the subset of `fields` (a FieldsV1 set) that `value` sets, as an apply of `value` would record it.
+    """Return the entries of `fields` (a FieldsV1 set) that an apply of `value` would record in managedFields.
 
     A field whose `stored` value differs from `value` is left out, so that `lost` reports the field as drift.
     """
@@ -381,6 +381,6 @@ def part_of(value: object, member: str) -> Any:
     key = msgspec.json.decode(text)
     if prefix == "v":
         return key if key in value else None
-    # A list item in a manifest may omit a field of its merge key if that field has a default, like a port's protocol.
+    # A merge key may include a field with a default, such as the protocol of a port. A manifest may omit that field.
     matches = [item for item in value if all(item.get(name, part) == part for name, part in key.items())]
     return max(matches, key=lambda item: len(item.keys() & key.keys()), default=None)

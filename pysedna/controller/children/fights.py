@@ -4,8 +4,8 @@ A fight has one of two causes. Either the manifest contains a random value or th
 changes it. Or another controller undoes our write, at once or an hour later.
 
 A manifest may also change often for good reasons. In that case, a reconcile between two changes finds nothing to write
-(see `Fights.rest`), which never happens with a random value. To run this test, we trigger another reconcile whenever we
-write a child repeatedly for the same cause. The first write for a cause triggers no reconcile.
+(see `Fights.rest`), which never happens with a random value. To tell the two cases apart, we trigger another reconcile
+whenever we write a child again for the same cause. The first write for a cause triggers no reconcile.
 """
 
 from __future__ import annotations
@@ -67,8 +67,8 @@ class Fights:
     def rest(self, child: ChildId) -> None:
         """Record that a child needs no write.
 
-        The child's manifest is evidently stable, so the count of writes for a changed manifest is reset. The counts of
-        writes that repaired drift are kept, because another controller may change the child again later.
+        The child's manifest is evidently stable, so we reset the counter for writes after a manifest change. We keep
+        the counters for writes that repaired drift, because another controller may change the child again later.
 
         Pods terminate and get evicted in normal operation. So for a Pod, the count of creations is also reset, and
         creating the Pod again later does not lead to throttling.
@@ -117,7 +117,7 @@ def describe(child: ChildId, write: Write) -> str:
 
 
 def _edit(write: Write) -> int:
-    """Return a hash of the reconcile function's edit that `write` sends, or 0 if the write has another cause.
+    """Return a hash of `write` if it sends an edit that the reconcile function has made, and otherwise 0.
 
     We keep only a hash, because the edit may contain Secret data.
     """

@@ -2,8 +2,8 @@
 
 Such a child lacks our label until a reconcile has written it, so it is not cached unless the reconciler has the option
 `adopt`. If `Context.children` omitted the child, a reconcile function that generates names for its children would
-create a duplicate. So we list these children from the server, but only until a reconcile has written all desired
-children of the owner.
+create a duplicate. So we send list requests for these children. We stop doing so once a reconcile has written all
+desired children of the owner.
 """
 
 from __future__ import annotations

@@ -28,13 +28,13 @@ class Memory:
         While the fingerprint stays the same, the call is skipped. This only serves to save requests.
         """
         self.waiting_since: dict[ChildId, float] = {}
-        """For each child that is polled while it waits for related objects, the clock time when the polling began."""
+        """For each child that waits for related objects, the clock time at which we began to poll."""
         self.has_applied_all: bool | None = False
         """Whether a reconcile has ever written all desired children; None if that is not known. See `handed_over`."""
         self.searched_in_vain: set[tuple[str, str]] = set()
         """The kinds for which a search found no children of an earlier operator. Used only to avoid requests."""
         self.unanswered: dict[ChildId, tuple[str, str]] = {}
-        """The children outside the owner's namespace whose create request failed but may still take effect.
+        """The children outside the owner's namespace that may still be created, although our create request failed.
 
         Each value is the (api_version, kind) of the child.
         """

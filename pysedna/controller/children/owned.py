@@ -115,7 +115,7 @@ class OwnedKinds:
     def write_quietly(
         self, owner: Object, kind: GroupVersionKind, key: ObjectKey, version: str, send: Callable[[], Object]
     ) -> Object:
-        """Write a child so that its event causes no reconcile of `owner`. See `OwnVersions.write`."""
+        """Write a child, and keep the resulting watch event from queuing `owner`. See `OwnVersions.write`."""
         written = self._own_versions[kind].write(key, version, send)
         if written.resource_version != version and any(each.uid != owner.uid for each in written.owner_references):
             # The event is dropped for the child's other owners too, so queue those owners explicitly.
@@ -155,7 +155,7 @@ def _index_values(child: Object) -> list[str]:
     """Return the values under which a child is indexed.
 
     If the tracking annotations name an owner, the child is indexed under that owner's key. The child is also indexed
-    under the uid of each owner reference, except for the owner uid that those annotations contain.
+    under the uid in each owner reference, unless that uid is the same as the owner's uid in the annotations.
     """
     key = tracking.owner_key(child)
     uids = [reference.uid for reference in child.owner_references]

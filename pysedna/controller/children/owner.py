@@ -22,7 +22,7 @@ from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import get_live
 
 _log = logging.getLogger(__name__)
-_CONFLICTS = 3  # after this many conflicts, `update` raises the next one
+_CONFLICTS = 3  # `update` retries after this many conflicts, and raises if another conflict follows
 
 
 class OwnerHandle:
@@ -33,7 +33,7 @@ class OwnerHandle:
         self.latest = Owner(obj, engine.name, engine.adopt)
         """The owner's latest known version, as an immutable value. It is replaced after each write and conflict."""
         self.delays: list[float] = []
-        """Seconds after which to reconcile again, for work that no event will trigger, such as a throttled write."""
+        """Delays in seconds until another reconcile. Needed for work that no event triggers, like a throttled write."""
         self._was_deleted_at_start = self.latest.is_deleted
         self._lock = threading.RLock()
 
@@ -43,7 +43,7 @@ class OwnerHandle:
         return self.latest.obj
 
     def resource(self, client: Client | None = None) -> Resource:
-        """Return the resource of the owner's kind, by default from the client of the reconcile."""
+        """Return the `Resource` for the owner's kind. If `client` is None, use the client of the reconcile."""
         return (client or self.attempt.client).resource(self.obj.api_version, self.obj.kind)
 
     def read_live(self, client: Client | None = None) -> Object | None:
@@ -52,7 +52,7 @@ class OwnerHandle:
         return live if live is not None and live.uid == self.obj.uid else None
 
     def check_not_deleted_meanwhile(self) -> None:
-        """Raise Cancelled if a write of this reconcile has shown that the deletion of the owner has begun.
+        """Raise Cancelled if the response to one of this reconcile's writes showed that the owner is being deleted.
 
         The reconcile function computed its children for an owner that was not being deleted. The deletion may have
         orphaned those children, and orphans must not be changed or deleted. The next reconcile finalizes the owner

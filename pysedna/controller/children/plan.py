@@ -31,7 +31,7 @@ _IMMUTABLE = re.compile(r"immutable|(?:may not|cannot) (?:be )?(?:change|update|
 _REMOVED_VERSION = re.compile(r"request to convert CR to an invalid group/version: ([\w./-]+)")
 _QUOTA = re.compile(r"exceeded quota: \S+, requested: (\S+), used: \S+, limited: (\S+)")
 _ALLOCATED = ("clusterIP", "clusterIPs", "healthCheckNodePort")
-# The kinds from which an update cannot remove any field.
+# An update cannot remove any field from an object of these kinds.
 _FIXED_AT_CREATION = ("Job", "PersistentVolume", "PersistentVolumeClaim", "Pod")
 _REPLACE_ADVICE = {
     **dict.fromkeys(("Job", "Pod"), "deletes it even while it runs, and starts it again"),
@@ -53,8 +53,8 @@ class Write:
 
     :param body: the request body, with the preconditions in its metadata
     :param last: whether the child is up to date after this write
-    :param takes: for a write that gives the child an owner reference or a new owner, the child's relation to the owner
-        before the write. For other writes, None. If `takes` is set, the writer first checks that the owner still exists
+    :param takes: set only if the write gives the child an owner reference or a new owner. The value is the child's
+        relation to the owner before the write. If `takes` is set, the writer first checks that the owner still exists
     :param manager: the field manager; empty means the name of the reconciler
     """
 
@@ -71,7 +71,7 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
     """Return the next write, or None if there is nothing to do. Raises OwnershipConflict."""
     if stored is None:
         if desired.read is not None:
-            return None  # the reconcile function passed a child that it had read. Do not recreate it after its deletion
+            return None  # the reconcile function passed in a stored child, which was deleted since. Do not recreate it
         if owner.is_deleted and "foregroundDeletion" in owner.obj.finalizers and _is_referenced(owner, desired, None):
             return None  # the garbage collector would delete the new child at once
         return _apply(desired, body_of(owner, desired, None), ONLY_IF_ABSENT, "created", MISSING)
@@ -81,8 +81,8 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
     if stored.deletion_timestamp is not None:
         return None
     if is_paused(stored):
-        # A child that is to outlive its owner must lose its owner reference even while it is paused. Otherwise the
-        # garbage collector would delete the child with the owner.
+        # If the child must outlive its owner, remove its owner reference even though the child is paused. Otherwise
+        # the garbage collector would delete the child with the owner.
         return release(owner, stored) if _retention(desired, stored) is Retention.KEEP else None
     is_referenced = _is_referenced(owner, desired, stored)
     tracking_patch = _tracking_patch(owner, desired, stored, relation, is_referenced=is_referenced)
@@ -96,7 +96,7 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
 def is_stored_as_sent(desired: Desired, body: Json, created: Object | None) -> bool:
     """Return whether a new child was stored as we sent it, in all the parts that `next_write` checks.
 
-    If admission has changed one of these parts, the child may need another write.
+    If admission control has changed one of these parts, the child may need another write.
     """
     if created is None:
         return False
@@ -106,9 +106,9 @@ def is_stored_as_sent(desired: Desired, body: Json, created: Object | None) -> b
 
 
 def is_held_back(owner: Owner, desired: Desired, stored: Object) -> bool:
-    """Return whether `stored` is paused and the pause blocks a change that the reconcile asks for.
+    """Return whether `stored` has the annotation pysedna.io/paused, and the reconcile asks to change `stored`.
 
-    A manual edit of the paused child does not count as a blocked change.
+    If only a manual edit makes the paused child differ from its manifest, the result is False.
     """
     if not is_paused(stored):
         return False
@@ -154,8 +154,8 @@ def after_rejection(
         return _manage(stored, entries, "other fields are in the way of its manifest") if entries else None
     same = changes.unchanged(desired, stored)
     is_same = () in same or (rejected_fields and all(tuple(field.split(".")) in same for field in rejected_fields))
-    # Replacing a child is destructive. We do it only if the digests that the last apply stored in the child prove that
-    # the manifest has changed since.
+    # Replacing a child is destructive, so we require proof that the manifest has changed. The proof comes from the
+    # digests that our last apply stored in the child.
     if is_same or tracking.PARTS not in stored.annotations:
         advice = "make the manifest match it, or delete it, which loses its data and stops its pods"
         raise TemporaryError(f"an immutable field of {desired.id} differs from its manifest: {advice}. {error}")
@@ -177,8 +177,8 @@ def after_rejection(
 def dry_run_body(owner: Owner, desired: Desired, stored: Object) -> Json:
     """Return the body for a dry-run creation of `desired` while `stored` still exists.
 
-    The server allocates the addresses and node ports of a Service before it validates the Service. The addresses and
-    node ports that `stored` holds would fail to be allocated, so they are left out.
+    The server allocates the addresses and node ports of a Service before it validates the Service. It cannot allocate
+    the addresses and node ports that `stored` still holds, so the body leaves them out.
     """
     body = body_of(owner, desired, None)
     if desired.id[:2] != ("", "Service") or "spec" not in body:
@@ -373,8 +373,8 @@ def _retention(desired: Desired, stored: Object | None) -> Retention:
 def _is_referenced(owner: Owner, desired: Desired, stored: Object | None) -> bool:
     if not owner.can_be_referenced(desired.id.key.namespace) or _retention(desired, stored) is Retention.KEEP:
         return False
-    # If a deleted owner's child has no reference, `kubectl delete --cascade=orphan` has removed it. Adding the
-    # reference again would get the child deleted.
+    # If the owner is being deleted and the child has no owner reference, `kubectl delete --cascade=orphan` has removed
+    # the reference. If we added the reference again, the garbage collector would delete the child.
     return stored is None or not owner.is_deleted or owner.is_referenced_by(stored)
 
 

@@ -5,7 +5,7 @@ it has to know which deletion policy the user asked for. The server shows the po
 "orphan" or "foregroundDeletion". The garbage collector removes that finalizer when it has done its work, often within
 a few milliseconds, so we can easily miss it. We accept three proofs that a deletion cascades:
 
-- The watch event of the delete request shows no "orphan" finalizer.
+- The watch event that the delete request caused shows no "orphan" finalizer.
 - The owner has the "foregroundDeletion" finalizer.
 - An annotation of the owner says that we saw one of the first two proofs earlier.
 

@@ -1,4 +1,4 @@
-"""`Pruner` deletes the children that `retention` has selected, in an order that depends on their kinds."""
+"""`Pruner` deletes the children that the module `retention` has selected. Their kinds determine the order."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class Pruner:
         self.policy: Policy | None = None
         """The owner's deletion policy. None if the owner is not being deleted, or if the policy is not known."""
         self.may_delete_outside = False
-        """Whether `find_policy` allows us to delete the children that are outside the deleted owner's namespace."""
+        """Whether we may delete the children outside the namespace of a deleted owner. Set by `find_policy`."""
         self.has_pruned_all = False
         """Whether `finalize` has pruned the children of an owner that has opted out of being managed."""
         self._client, self._owner, self._failures = client, client.owner, failures
@@ -52,16 +52,16 @@ class Pruner:
     ) -> list[FailedWrite]:
         """Delete the `stored` children that are not `desired`.
 
-        :param listed: the uids of the children that `Context.children` has returned, by group and kind. If a kind is in
-            `listed` but a child of that kind is not, the reconcile function has not seen the child, and the child is
-            not deleted. The next reconcile decides about that child
+        :param listed: the uids of the children that `Context.children` has returned, by group and kind. If `listed` has
+            an entry for a kind but lacks the uid of a child, the reconcile function has not seen that child. Such a
+            child is not deleted, and the next reconcile decides about it
         :param only_obstacles: delete only the children that block the write of a desired child
         :return: the deletions that have failed
         """
         owner = self._owner.latest
         ids = [child.id for child in stored]
-        # Drop the retry backoffs of children that are gone. Keep the backoff of the owner itself, which belongs to a
-        # failed write of `Context.update_status`.
+        # Drop the retry backoffs of children that are gone. Keep the entry for the owner itself, because that entry
+        # holds the backoff after `Context.update_status` has failed.
         self._client.memory.retain({ChildId.of(owner.obj), *desired, *ids})
         # The server may show one object under two ids, for example in two API groups. Do not prune a desired child
         # under its other id.
@@ -149,15 +149,15 @@ class Pruner:
                 "--cascade=orphan. If they and their data are no longer needed, delete them by hand",
             )
         to_delete = [child for child in to_delete if not self.is_orphaned(child)]
-        # If a child is paused, delay the owner's deletion, because nothing would delete the child once the owner is
-        # gone. Do not delete the other children yet either, because one of them may be the paused child's Namespace.
+        # If a child has the annotation pysedna.io/paused, delay the owner's deletion. Once the owner is gone, nothing
+        # would delete the child. Keep the other children too, because one of them may be the paused child's Namespace.
         if paused := [child.id for child in to_delete if is_paused(child.obj)]:
             self.waits_for = min(paused)
         else:
             self._delete_or_raise(to_delete, children, _OWNER_DELETED)
 
     def delete_late_children(self) -> None:
-        """Delete children that appeared after the owner was finalized, because a timed-out creation took effect."""
+        """Delete children that appeared after the owner was finalized. A timed-out create request can cause that."""
         owner = self._owner.latest
         stored = self._engine.kinds.stored(owner)
         if not owner.is_deleted:
@@ -180,7 +180,7 @@ class Pruner:
         return cached | {each.id: Stored(each.stored, each.owns) for each in applied if each.stored is not None}
 
     def _read_witnesses(self, children: Sequence[Stored]) -> Iterator[Object]:
-        """Yield the live state of the children that we gave an owner reference.
+        """Read from the server and yield each child to which we gave an owner reference.
 
         Orphaning removes these references, and the cache may not show the removal yet.
         """
@@ -195,7 +195,7 @@ class Pruner:
     def _update_references(self, children: Sequence[Stored]) -> None:
         """Update the owner references so that the garbage collector deletes these children with their owner.
 
-        A child that is to outlive its owner loses its owner reference instead.
+        If a child must outlive its owner, remove its owner reference instead.
         """
         owner = self._owner.latest
         for child in children:

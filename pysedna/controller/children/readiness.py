@@ -1,6 +1,6 @@
 """Pure functions that determine whether an object is ready, is in progress or has failed, and why.
 
-The rules follow kstatus (``sigs.k8s.io/cli-utils``), which Flux and Helm use; `readiness` lists the differences.
+The rules follow kstatus (``sigs.k8s.io/cli-utils``), which Flux and Helm use. See `readiness` for the differences.
 The messages end up in the status of the owner. They leave out times, restart counts and similar values, which would
 trigger status writes although the object has made no progress.
 """
@@ -18,7 +18,7 @@ from informers.support import checked
 Fields = Mapping[str, Any]
 
 _NO_DEADLINE = 2**31 - 1  # with this progressDeadlineSeconds, a Deployment gets no Progressing condition
-_MAX_QUOTE = 1024  # the most characters that we quote from another controller's message, to fit into a condition
+_MAX_QUOTE = 1024  # we quote at most this many characters of another controller's message, so it fits into a condition
 
 
 @checked
@@ -171,8 +171,8 @@ def _advice_on_outdated_pod(obj: Fields, status: Fields, partition: int) -> str:
         return ""
     pod = "a pod"
     if pods == 1 or (withdrawn > 0 and unready == 1):
-        # A rolling update goes from the highest ordinal down. The `current` lowest ordinals are not updated yet, so the
-        # blocking pod has the next higher ordinal.
+        # A rolling update goes from the highest ordinal down. `current` counts the pods that are not updated yet, and
+        # they have the lowest ordinals. The blocking pod has the next higher ordinal.
         ordinal = _number(_part(spec, "ordinals"), "start") + min(current, pods - 1)
         pod = f"pod {_text(_part(obj, 'metadata'), 'name')}-{ordinal}"
     return (
@@ -217,7 +217,7 @@ def _pod(obj: Fields, status: Fields) -> Readiness:
         name, reason = _text(container, "name"), _part(_part(container, "state"), "waiting").get("reason")
         if reason == "CrashLoopBackOff":
             return Readiness("Failed" if phase == "Running" else "InProgress", f"container {name} keeps crashing")
-        if reason in ("ErrImagePull", "ImagePullBackOff"):  # one message, as the kubelet alternates between the two
+        if reason in ("ErrImagePull", "ImagePullBackOff"):  # the kubelet alternates between these, so use one message
             return _in_progress(f"the image of container {name} cannot be pulled")
     if _condition(status, "PodScheduled").get("reason") == "Unschedulable":
         return _in_progress("it cannot be scheduled on any node")

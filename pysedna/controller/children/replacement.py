@@ -1,4 +1,4 @@
-"""Describes the effect of replacing a child whose manifest changes an immutable field. This module does no I/O.
+"""Describes what happens if we replace a child in order to change an immutable field. This module does no I/O.
 
 To replace a child means to delete it and create it again. That must never delete data, so kinds that hold data, such as
 PersistentVolumeClaims, are not replaced.

@@ -66,7 +66,7 @@ def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Ret
 
 
 def keep_namespaces(stages: list[list[Desired]], stored: Callable[[], Iterable[Stored]]) -> list[list[Desired]]:
-    """Add the annotation pysedna.io/keep to each desired Namespace that contains a child that must never be deleted.
+    """Add the annotation pysedna.io/keep to a desired Namespace if a child in that Namespace must never be deleted.
 
     Without the annotation, we might delete the Namespace, which would delete everything in it, including that child.
 
@@ -133,8 +133,8 @@ def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) 
 def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, only_obstacles: bool) -> list[Stored]:
     """Return the obsolete children that can be deleted even though some desired children could not be written.
 
-    An obsolete child is one that is no longer desired. It is kept while a desired child that may be its replacement is
-    missing, or while a child that could not be updated still refers to it.
+    An obsolete child is one that is no longer desired. It is kept in two cases: while its possible replacement does not
+    exist yet, and while another child still refers to it because we could not update that other child.
 
     There is one exception. A desired child may have been rejected because a resource such as a node port or a quota is
     occupied. An obsolete child of the same kind may be holding that resource, and then waiting would never end. So the
@@ -160,7 +160,7 @@ def _is_taken(error: Exception | None) -> bool:
 def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool = False) -> list[Stored]:
     """Return the children that our finalizer must delete before `owner` is gone.
 
-    The result has the children outside the owner's namespace. If there are such children, or if any child is a CRD, the
+    The result includes the children outside the owner's namespace. If there are any, or if any child is a CRD, the
     result also includes the workloads and custom objects, so that they are deleted in the right order. The garbage
     collector deletes all other children.
 

@@ -21,7 +21,7 @@ from pysedna.controller.helpers.ownership import owner_reference
 
 Adopt = bool | Literal["controlled"]
 
-CONTROLLER = "pysedna.io/controller"  # the reconciler's name, both as the label that caches select and as an annotation
+CONTROLLER = "pysedna.io/controller"  # holds the reconciler's name, as an annotation and as a label for cache selectors
 OWNER = "pysedna.io/owner"  # the owner's key; an annotation, because "namespace/name" is not a valid label value
 OWNER_UID = "pysedna.io/owner-uid"
 WRITTEN_FOR = "pysedna.io/written-for"
@@ -111,14 +111,14 @@ class Owner:
 class Relation(enum.Enum):
     """How a stored object relates to an owner.
 
-    If the object has the name of a desired child, it can become that child in every relation except `FOREIGN`.
+    If the object has the name of a desired child, the owner can take it as that child unless the relation is `FOREIGN`.
     """
 
     OWN = "own"  # our child, which we may update and delete
-    RESTORED = "restored"  # its annotations have the owner's name, but not the owner's uid
+    RESTORED = "restored"  # the object's tracking annotations have the owner's name, but not the owner's uid
     HANDED_OVER = "handed over"  # has a reference to the owner, but no tracking annotations
     FREE = "free"  # may be adopted; `Context.children` does not list it before the adoption
-    RELOCATED = "relocated"  # its annotations name an owner in another namespace; may be adopted if that owner is gone
+    RELOCATED = "relocated"  # annotated with an owner in another namespace; may be adopted if that owner is gone
     FOREIGN = "foreign"
 
 
@@ -229,7 +229,7 @@ def finalizer_of(reconciler: str) -> str:
 
 
 def name_some(children: Sequence[ChildId]) -> str:
-    """Return a text for a message that lists the first few `children` and counts the rest."""
+    """Return a text that names the first few `children` and counts the rest, for use in a message."""
     more = f" and {len(children) - _IN_MESSAGE} more" if len(children) > _IN_MESSAGE else ""
     return ", ".join(map(str, children[:_IN_MESSAGE])) + more
 

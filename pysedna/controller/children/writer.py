@@ -4,9 +4,9 @@ If the server rejects a write because our cache was stale, the writer reads the 
 
 The response to a write shows the same state as the watch event for that write, so a reconcile for the event would
 usually repeat the same work. The final apply of a child is therefore sent *quietly*, which means that its event is
-dropped. The event is not dropped if the reconcile function has read the child, or if `fights` needs another reconcile
-to check whether the child keeps changing. Sometimes we learn only after a quiet write that another reconcile is needed.
-`ChildWriter.needs_another_reconcile` reports these cases.
+dropped. The event is not dropped if the reconcile function has read the child, or if the module `fights` needs another
+reconcile to check whether the child keeps changing. Sometimes we learn only after a quiet write that another reconcile
+is needed. `ChildWriter.needs_another_reconcile` reports these cases.
 """
 
 from __future__ import annotations
@@ -95,8 +95,8 @@ class ChildWriter:
                     raise  # the child's namespace does not exist
                 if desired.edit:  # the reconcile function edited an outdated version, so it has to run again
                     raise Cancelled(f"{desired.id} has changed since the reconcile read it") from error
-                # Another controller may change the child so often that every write to repair the drift gets a conflict.
-                # Count these failed writes too, or we would never throttle them.
+                # Another controller may change the child so often that each of our corrections gets a conflict. Count
+                # these failed writes too, or we would never throttle them.
                 if write.verb == "restored":
                     self._count(desired.id, write)
                 was_missing, outcome.stored = outcome.stored is None, get_live(resource, desired.id.key)
@@ -121,8 +121,8 @@ class ChildWriter:
                     is_plain = before is None and plan.is_stored_as_sent(desired, sent.body, outcome.stored)
                     if not is_plain and _has_work_left(desired, outcome.stored, rules):
                         self._has_work_left = True
-            # If the child has no managedFields even after an apply, `plan` would ask for the same apply forever. So
-            # stop in that case too.
+            # Also stop if the child has no managedFields even after an apply. Otherwise the module `plan` would ask for
+            # the same apply forever.
             if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):
                 return
             first = False
@@ -166,8 +166,8 @@ class ChildWriter:
                 raise
         if remedy.method == "apply":
             return self._send_or_clear(desired, stored, remedy, rules)
-        # A webhook that changes an immutable field in every update makes all updates fail, and replacing the child
-        # would not help. Such a webhook also makes an empty patch fail, so try an empty patch before deleting.
+        # If a webhook changes an immutable field in every update, all updates fail, and replacing the child would not
+        # help. Such a webhook also makes an empty patch fail, so try an empty patch before deleting the child.
         if remedy.method == "delete":
             self._client.resource(desired.kind).patch(stored.key, {}, dry_run=True)
         self._client.check_creatable(desired.kind, plan.dry_run_body(self._owner.latest, desired, stored))

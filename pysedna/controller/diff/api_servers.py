@@ -1,8 +1,8 @@
 """`ApiServers`: the addresses at which a Kubernetes client could reach a cluster.
 
 The requests of other Kubernetes clients are encrypted, so we cannot distinguish their writes from their reads. But
-every client has to connect first, whichever library it uses and whenever it was created. So the module `guard` rejects
-the connections of other clients to these addresses.
+every client has to connect first, whichever library it uses and whenever it was created. So the module `guard` does not
+let other clients connect to these addresses.
 """
 
 from __future__ import annotations

@@ -35,8 +35,8 @@ class FieldChange:
 class Change:
     """What would happen to one object.
 
-    :param action: what would be done to the object. The object stays unchanged with "rejected" (the write fails) and
-        with "held" (the operator postpones the write)
+    :param action: what would be done to the object. Two actions leave the object unchanged: "rejected" means that the
+        write fails, and "held" means that the operator postpones the write
     :param reason: why the object stays unchanged, or why the change has the listed `effects`
     """
 
@@ -54,7 +54,7 @@ def change_of(
 ) -> Change | None:
     """Return the change from `entry.before` to `entry.after`.
 
-    Return None if only the status or our tracking labels and annotations would change.
+    Return None if the change affects nothing but the status and our tracking labels and annotations.
     """
     found = effects(child, entry, dependents)
     change = Change("change", child.kind, *child.key, tuple(found), reason="; ".join(filter(None, found.values())))
@@ -65,8 +65,8 @@ def change_of(
     if entry.before is None:
         return replace(change, action="create", name=_stable_name(entry.after["metadata"]))
     if entry.is_deleted:
-        # The standard message for a replacement says that the PersistentVolumeClaims are kept. If the change already
-        # has a reason, keep that reason instead, because it may report a scale-down that deletes some of the claims.
+        # The standard message for a replacement says that the PersistentVolumeClaims are kept. That is wrong if the
+        # change also includes a scale-down that deletes claims. So do not overwrite a reason that is already set.
         has_message = entry.propagation == "Orphan" and not change.reason
         return replace(change, action="replace", reason=replacement_of(entry).message if has_message else change.reason)
     return change if change.fields else None
@@ -100,7 +100,7 @@ def differences(old: Any, new: Any, path: str = "") -> Iterator[FieldChange]:
 
 
 def _items(value: Any) -> dict[Any, Any]:
-    """Return a list of objects as a dict, keyed by name if all have unique names, and otherwise by position.
+    """Turn a list of objects into a dict. The keys are the objects' names if these are unique, or else the positions.
 
     The result is empty if `value` is not a list of objects.
     """
@@ -111,7 +111,7 @@ def _items(value: Any) -> dict[Any, Any]:
 
 
 def _visible(child: ChildId, obj: Json, *, is_new: bool) -> Json:
-    """Return `obj` without its status, our tracking labels and annotations, and server-generated fields."""
+    """Return a copy of `obj` that omits the status, our tracking labels and annotations, and generated fields."""
     metadata = tracking.without_tracking(obj.get("metadata", {}))
     shown: Json = {
         "labels": metadata.get("labels"),
@@ -138,7 +138,7 @@ def _without(values: Json, *names: str) -> Json:
 
 
 def _stable_name(metadata: Json) -> str:
-    """Return the name of a new object, or "prefix*" for a generated name, which would differ in a real creation."""
+    """Return the name of a new object. Return "prefix*" if the name is generated, because it differs on every run."""
     return f"{metadata['generateName']}*" if metadata.get("generateName") else metadata["name"]
 
 

@@ -1,4 +1,4 @@
-"""`Decoy`: a fake API server. The environment of subprocesses points to it instead of the real API server.
+"""`Decoy`: a fake API server. Environment variables direct subprocesses to it instead of to the real API server.
 
 We cannot see the connections of another process, but kubectl, helm and the client libraries all find their cluster
 through the same environment variables. The decoy has no credentials and forwards nothing. It only reports each request.
@@ -34,7 +34,7 @@ class Decoy:
             def do_GET(self) -> None:
                 self.send_error(HTTPStatus.FORBIDDEN, "pysedna diff does not let subprocesses use the cluster")
 
-            do_POST = do_PUT = do_PATCH = do_DELETE = do_GET  # noqa: N815 - the names that the base class calls
+            do_POST = do_PUT = do_PATCH = do_DELETE = do_GET  # noqa: N815 - the base class requires these names
 
             def log_message(self, *arguments: object, **options: object) -> None:
                 """Log nothing, so that the terminal shows only the preview."""

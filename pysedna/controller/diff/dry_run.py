@@ -29,8 +29,8 @@ from pysedna.controller.diff.recording import NEW_VERSION, RecordedObject, Recor
 from pysedna.controller.helpers.changes import merge_patch, rebase
 from pysedna.controller.loop.seen_secrets import SECRET
 
-# The subresources that a preview is allowed to read and to write. Requests for any other subresource are rejected,
-# because it is either not known to honor a dry run or, like proxy, can act on a pod or a node even with GET.
+# The subresources that a preview is allowed to read and to write. Requests for all other subresources are rejected.
+# Some of them might ignore the dry-run option. Others, such as proxy, can act on a pod or a node even with GET.
 _READABLE, _WRITABLE = ("", "status", "scale", "log"), ("", "status", "scale", "eviction")
 _CONNECTS = frozenset({"attach", "exec", "portforward", "proxy"})
 _MERGE_PATCH = "application/merge-patch+json"
@@ -38,7 +38,7 @@ _DELETED = {"apiVersion": "v1", "kind": "Status", "status": "Success", "metadata
 
 
 class DryRun:
-    """Holds the `Recording` of the running reconcile, in which all clients collect the results of their dry runs."""
+    """Holds the `Recording` of the running reconcile. All clients add the results of their dry runs to it."""
 
     def __init__(self) -> None:
         self.recording = Recording()
@@ -179,7 +179,8 @@ class DryRunBackend:
             if request.key is not None:
                 recording.rejected[_id(request)] = RecordedObject(entry.before, body)
                 if isinstance(error, ConflictError) and not entry.is_new:
-                    # After a conflict, our recorded state of the object is out of date, and the caller starts over.
+                    # A conflict means that our recorded state of the object is out of date. Drop that state, so that
+                    # the caller's retry starts from the stored object.
                     recording.entries.pop(_id(request), None)
             raise
         if entry.after is None:
@@ -199,8 +200,8 @@ class DryRunBackend:
         try:
             if entry.before is None:
                 return self._fetch(request, timeout)
-            # The object to be replaced still exists on the server, so send the dry run under another name. Overwrite
-            # the end of the name instead of appending to it, because a longer name might exceed the length limit.
+            # The old object still exists on the server, so send the dry run of its replacement under another name.
+            # Overwrite the end of the name instead of appending to it, because a longer name might be too long.
             name = entry.before["metadata"]["name"]
             alias = f"{name[:-8]}x{uuid.uuid4().hex[:7]}"
             renamed = _with_body(request, body | {"metadata": body["metadata"] | {"name": alias}})
@@ -210,9 +211,9 @@ class DryRunBackend:
             if recording.defined_resource(request.info.api_version, request.info.kind, "") is None:
                 raise
         except ApiError as error:
-            # If the new object replaces a stored one, ignore the error. It may be caused by the old object, which still
-            # holds its ports and quota. An invalid manifest would have been found earlier, because the code that
-            # replaces a child validates the new manifest before it deletes the old object.
+            # If the new object replaces a stored object, ignore the error. The old object still holds its ports and
+            # quota, and may be the cause. This does not hide an invalid manifest: the code that replaces a child has
+            # already validated the new manifest before deleting the old object.
             if entry.before is None and not recording.would_resolve(error.message):
                 raise
         else:
@@ -224,10 +225,10 @@ class DryRunBackend:
         ours = fields.applied(after, manager) if request.verb == "apply" and entry.before else None
         if ours is None or ours == fields.applied(before, manager):
             return self._fetch(request, timeout)
-        # The managedFields of an object decide which fields an apply removes, and an earlier write in this reconcile
-        # has changed them. That write was a dry run, so the server still has the old managedFields and would compute a
-        # wrong result. We therefore compute the apply locally, and send the result as a merge patch for the server to
-        # validate and to add defaults.
+        # The managedFields of an object decide which fields a server-side apply removes. An earlier write in this
+        # reconcile has changed the managedFields. That write was a dry run, so the server still has the old
+        # managedFields and would compute a wrong result. We therefore compute the result locally. We then send it as a
+        # merge patch, so that the server validates it and adds defaults.
         patch = merge_patch(before, fields.after_apply(before, _body(request), ours, fields.of_others(after, manager)))
         request = replace(request, verb="patch", content_type=_MERGE_PATCH, query={"fieldManager": manager})
         return self._fetch(_with_body(request, patch), timeout)

@@ -1,9 +1,9 @@
 """Works out what a change means for pods and data. No I/O.
 
-The rules follow the workload controllers of kube-controller-manager. A pod restarts if it is outdated after the change
-and nothing holds back its update, such as a paused rollout, a partition or the OnDelete strategy. So a change can
-restart pods without touching the template, if it lets a pending rollout continue. If the stored state does not show
-whether a pod is outdated, the rules assume that it is.
+The rules follow the workload controllers of kube-controller-manager. A pod restarts if it is outdated after the change,
+unless a paused rollout, a partition or the OnDelete strategy holds back its update. So a change that lets a pending
+rollout continue restarts pods, even if the template stays the same. If the stored state does not show whether a pod is
+outdated, the rules assume that it is outdated.
 """
 
 from __future__ import annotations
@@ -45,12 +45,12 @@ class Effect(enum.StrEnum):
 HARMLESS = (Effect.KEEP, Effect.KEEP_CLAIMS)
 
 Effects = dict[Effect, str]
-"""Each effect with its reason, which is empty if the changed fields explain the effect."""
+"""Maps each effect to its reason. The reason is empty if the changed fields already explain the effect."""
 
 
 @dataclass(frozen=True, slots=True)
 class Dependents:
-    """The metadata of the stored pods that a workload selects, and of the PersistentVolumeClaims in its namespace."""
+    """The metadata of a workload's stored pods, and of the PersistentVolumeClaims in the workload's namespace."""
 
     pods: Sequence[Object] = ()
     claims: Sequence[Object] = ()
@@ -95,7 +95,7 @@ def unknown_consequences(child: ChildId, entry: RecordedObject, recording: Recor
         return "the function changes the object itself, and may do more in its next reconcile"
     if child[:2] == _AUTOSCALER and entry.after is not None and _changes_spec(entry):
         return f"{child} may scale its workload down"
-    # If a custom object's CRD is only now being created, no controller can have pods or data for the object yet.
+    # If the CRD of a custom object is not stored yet, no controller can have created pods or data for the object.
     if child.group not in _BUILT_IN_GROUPS and not recording.creates_definition(child):
         return f"{child} is a custom object, so only its own controller knows what happens to pods and data"
     return ""
@@ -158,9 +158,9 @@ def _of_deletion(child: ChildId, entry: RecordedObject, dependents: Dependents) 
             result |= _of_scaling(child, new, {*_ordinals(old), *_by_ordinal(child, dependents.pods)})
     if not is_orphaning and _deletes_claims(old, "whenDeleted"):
         result[Effect.DELETE_DATA] = "its retention policy has whenDeleted: Delete"
-    # The PersistentVolumeClaims may still be owned by the StatefulSet although its policy was changed to Retain. The
-    # StatefulSet controller removes the owner reference only from claims that have a pod, and might not have done so
-    # yet.
+    # The StatefulSet may still own its PersistentVolumeClaims even though its retention policy was changed to Retain.
+    # The StatefulSet controller removes the owner reference only from claims that have a pod. Even for those claims,
+    # it might not have removed the reference yet.
     elif not is_orphaning and (owned := [each.name for each in dependents.claims if _is_owned(each, before)]):
         result[Effect.DELETE_DATA] = f"the garbage collector deletes the claims that it still owns: {_some(owned)}"
     elif old.get("volumeClaimTemplates") and Effect.DELETE_DATA not in result:
@@ -231,9 +231,9 @@ def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Ob
     current_revision, update_revision = (str(status.get(name, "")) for name in ("currentRevision", "updateRevision"))
 
     def is_outdated(ordinal: int) -> bool:
-        # If the status is out of date, we cannot tell the pod's revision. Assume that the pod is outdated if a
-        # partition or OnDelete has held back its update so far. Any other outdated pod would restart even without our
-        # change.
+        # If the StatefulSet's status is out of date, we cannot tell the pod's revision. Assume that the pod is outdated
+        # if a partition or OnDelete has held back its update so far. Ignore the other pods: if they are outdated, they
+        # restart with or without our change.
         if not _is_observed(before):
             return not _is_released(old, ordinal)
         if (pod := pods.get(ordinal)) is not None and pod.deletion_timestamp is None:
@@ -255,9 +255,9 @@ def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Ob
 def _of_scaling(child: ChildId, new: Json, running: set[int]) -> Effects:
     """Return what happens to the pods outside the new range of ordinals, and to their PersistentVolumeClaims.
 
-    To delete a claim, the StatefulSet controller makes the claim's pod its owner, which requires the pod to exist. So
-    the claims of replicas that are already gone are kept, even if the retention policy changes to Delete. A pod that is
-    still terminating does lose its claims.
+    To delete a claim, the StatefulSet controller makes the pod the owner of the claim. This works only while the pod
+    exists. So if a pod is already gone, its claims are kept, even if the retention policy changes to Delete. If a pod
+    is still terminating, its claims are deleted.
     """
     removed = [f"{child.key.name}-{ordinal}" for ordinal in sorted(running) if ordinal not in _ordinals(new)]
     if removed and _deletes_claims(new, "whenScaled"):

@@ -4,8 +4,8 @@ By default, the operator's code can neither open connections nor start programs.
 do both, but it still cannot reach a cluster except through pysedna's own clients. Other connections to an API server
 are rejected (see `ApiServers`), and subprocesses are directed to a fake API server (see `Decoy`).
 
-The guard prevents accidents, but it is not a sandbox. It relies on audit hooks, which do not see libraries written in
-C, or code that deliberately evades them.
+The guard prevents accidents, but it is not a sandbox. It relies on Python's audit hooks. These hooks do not see what C
+libraries do, and code can evade them deliberately.
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ from pysedna.controller.diff.dry_run import DryRun
 WITHOUT_FLAG = "without --allow-side-effects"
 
 _CONNECTIONS = frozenset({"socket.connect", "socket.sendto", "socket.sendmsg"})
-# The transport methods that call the user's `on_request` and `on_warning` hooks, which count as operator code.
+# These transport methods call the user's `on_request` and `on_warning` hooks. The hooks count as operator code.
 _CALLERS_OF_HOOKS = frozenset({"Transport._trace", "Transport._report_warnings"})
-# The audit events that start a program. Each maps to the indexes of the command line and of the environment in the
-# event's arguments.
+# The audit events that start a program. Each value holds two indexes into the event's arguments: the index of the
+# command line, and the index of the environment.
 _PROGRAMS: Mapping[str, tuple[int | None, int | None]] = {
     "subprocess.Popen": (1, 3),
     "_posixsubprocess.fork_exec": (1, None),
@@ -44,7 +44,7 @@ _CHOOSES_CLUSTER = re.compile(r"kubeconfig|--(kube-)?context|--kube-apiserver", 
 
 
 def restrict_process(dry_run: DryRun, *, allow_side_effects: bool, kubeconfig: str | None) -> None:
-    """Turn the writes of all clients that are created from now on into dry runs.
+    """Make every client that is created after this call send its writes as dry runs.
 
     The restriction cannot be undone, so it also covers threads that keep running after the preview.
 
@@ -79,7 +79,7 @@ class _Guard:
             self._check_connection(arguments[1])
         elif event in _PROGRAMS and not _is_in_client():
             self._check_program(*(None if index is None else arguments[index] for index in _PROGRAMS[event]))
-            # This hook still works in a forked child, but the child cannot tell this process what it has done.
+            # This audit hook still works in a forked process, but that process cannot report its actions to us.
             if event.startswith("os.fork"):
                 self._dry_run.recording.rejections.append("work in a forked process, which a preview cannot follow")
 
@@ -137,7 +137,7 @@ def _export(variables: Mapping[str, str]) -> None:
 
 
 def _is_in_client() -> bool:
-    """Return whether this thread is sending a request of one of our clients, or is running its credential plugin."""
+    """Return whether this thread is sending a request for a pysedna client, or running a credential plugin for it."""
     frame = inspect.currentframe()
     while frame is not None and not frame.f_globals.get("__name__", "").startswith("informers.transport."):
         frame = frame.f_back

@@ -1,8 +1,8 @@
 """`Recording`: what the dry runs of one reconcile would have stored. No I/O.
 
 The server does not store the result of a dry run, but the reconcile continues as if the write had happened. For
-example, it may put the checksum of a changed Secret into a pod template. So the recording is used to correct the
-reconcile's later reads and writes.
+example, it may put the checksum of a changed Secret into a pod template. So we use the recording to make the
+reconcile's later reads and writes behave as if the earlier writes had been stored.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class RecordedObject:
 
     @property
     def is_new(self) -> bool:
-        """Whether `after` is not based on a stored object."""
+        """Whether the object would be newly created, instead of being an update of a stored object."""
         return self.before is None or self.is_deleted
 
     def update(self, result: Json) -> None:
@@ -105,6 +105,6 @@ class Recording:
         return child[:2] in map(defined_kind, filter(None, created))
 
     def would_resolve(self, message: str) -> bool:
-        """Return whether an error is about a missing object, such as a Namespace, that only a dry run has created."""
+        """Return whether an error reports a missing object that an earlier dry run has created, such as a Namespace."""
         created = [child for child, entry in [*self.entries.items()] if entry.before is None]
         return any(f'"{child.key.name}" not found' in message for child in created)

@@ -34,13 +34,13 @@ from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.tasks import ObjectTasks
 
 _SYNC_SECONDS = 120.0
-# The timeout of a reconcile. Without it, a function that waits for a dry-run write to take effect would never return.
+# The timeout of a reconcile. Without a timeout, a function could wait forever for a dry run to take effect.
 _RECONCILE_SECONDS = 60.0
 # Seconds after which we stop waiting for a reconcile function. A function that sends no requests never notices that
 # `_RECONCILE_SECONDS` have passed.
 _HANG_SECONDS = _RECONCILE_SECONDS + 5
-# How often an object is reconciled again because its status has changed. A limit is needed, because a status with a
-# timestamp never stops changing.
+# The maximum number of times that an object is reconciled again because its status has changed. A limit is needed,
+# because a status with a timestamp never stops changing.
 _FURTHER_RECONCILES = 3
 _OPTED_OUT = "it has opted out (see manages=), so it is finalized and its children are pruned"
 _EVENTS = (("", "Event"), ("events.k8s.io", "Event"))
@@ -70,7 +70,7 @@ class _ClosedLifespans(dict[Any, Any]):
 
 
 class Runner:
-    """Previews the objects that `manager` reconciles. The manager's client must be wrapped by `dry_run`."""
+    """Previews the objects that `manager` reconciles. The manager's client must send its requests through `dry_run`."""
 
     def __init__(self, manager: Manager, dry_run: DryRun, *, lifespans: bool) -> None:
         self._manager, self._dry_run, self._runtime = manager, dry_run, manager.runtime
@@ -112,8 +112,8 @@ class Runner:
         A function may record a step in the status, and act on it in its next reconcile. So if the status changes, the
         object is reconciled again with the new status, to see whether that leads to other changes.
 
-        :raises ControllerError: a function hangs. The caller must not preview further objects, because the hanging
-            function's later writes would be attributed to them
+        :raises ControllerError: a function hangs. The caller must then stop previewing, because later writes of the
+            hanging function would appear in the previews of other objects
         """
         result, status = self._try(target, None)
         for _ in range(_FURTHER_RECONCILES):
@@ -126,8 +126,8 @@ class Runner:
     def other_names(self, targets: Sequence[Target]) -> list[str]:
         """Return the names of other reconcilers that appear in the tracking labels of the targets' children.
 
-        A child's tracking label holds the name of the reconciler that manages the child. A target is skipped if any of
-        its children is labelled with the name of one of this manager's controllers.
+        A child's tracking label holds the name of the reconciler that manages the child. If a controller of this
+        manager already manages any child of a target, that target is skipped.
         """
         self._dry_run.recording = Recording()  # otherwise the lists would include children that were only previewed
         names: dict[str, set[str]] = {target.obj.uid: set() for target in targets}
@@ -155,7 +155,7 @@ class Runner:
         trial = Trial(target.obj, recording, status)
         errors = [self._run(trial, controller) for controller in target.controllers]
         result = Preview(target.info.kind, *target.obj.key, is_paused(target.obj), error=next(filter(None, errors), ""))
-        # Do not redact the names of children, even if a name is also the value of a Secret, such as a host name.
+        # Do not redact the names of children, even if a Secret contains the same text, for example as a host name.
         public = {child.key.name for each in trial.children for child in each.outcomes}
         redact = recording.secrets.redactor(public=public)
         result = self._with_recording(result, recording, redact, ChildId.of(target.obj))
@@ -188,8 +188,8 @@ class Runner:
         self, preview: Preview, recording: Recording, redact: Redact, owner: ChildId | None = None
     ) -> Preview:
         """Return `preview` with the changes and blocked actions of `recording`. `owner` is the reconciled object."""
-        # The client applies the recorded dry runs to what it reads. Switch to an empty recording, so that the reads
-        # below return the pods as they are stored.
+        # The client normally adjusts the results of reads to include the recorded dry runs. Switch to an empty
+        # recording, so that the reads below return the pods as they are stored.
         self._dry_run.recording = Recording(secrets=recording.secrets)
         changes, error = [], f"it tried to {recording.rejections[0]}" if recording.rejections else preview.error
         for child, entry in [*recording.entries.items()]:
@@ -219,7 +219,7 @@ class Runner:
 
 
 def _reconciled_objects(controller: Controller) -> list[Object]:
-    """Return the objects of the controller's kind, except for those that its predicates or `manages` exclude."""
+    """Return the objects of the controller's kind, unless a predicate or the `manages` function excludes them."""
 
     def is_managed(obj: Object) -> bool:
         if isinstance(handler := controller.reconciler, ObjectReconciler):
@@ -242,7 +242,7 @@ def _is_shown(child: ChildId, entry: RecordedObject) -> bool:
 
 
 def _start(function: Callable[[], object]) -> Future[object]:
-    """Call `function` on a daemon thread, so that neither the function nor its own threads delay the process's exit."""
+    """Call `function` on a daemon thread, so that the process can exit without waiting for it or for its threads."""
     future: Future[object] = Future()
 
     def run() -> None:

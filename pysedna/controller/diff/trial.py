@@ -21,7 +21,7 @@ from pysedna.controller.reconciler.status_writer import status_of
 
 @dataclass(slots=True)
 class Trial:
-    """Calls the reconcile function of each controller of `obj`, and collects the resulting children and status.
+    """Calls every reconcile function that handles `obj`, and collects the resulting children and status.
 
     :param recording: collects the results of the dry runs that the functions send
     :param given_status: the status that the functions see instead of the stored status
@@ -48,8 +48,8 @@ class Trial:
         elif isinstance(handler, ObjectReconciler):
             self._reconcile_object(handler, attempt)
         elif is_paused(obj):
-            # A function that was added with `Manager.controller` checks the pause annotation itself, and would do
-            # nothing. So we cannot see what it will do after the pause.
+            # The object has the annotation pysedna.io/paused. A function that was added with `Manager.controller`
+            # checks this annotation itself, and would do nothing. So we cannot see what it will do after the pause.
             raise ControllerError(f"it is paused, and {controller.name} was not added with manager.reconciler")
         else:
             if inspect.isawaitable(result := handler(obj.key, attempt)):
@@ -101,8 +101,8 @@ def _check_finished(children: ChildSet, *, owns_kinds: bool) -> None:
     if not outcomes:
         raise ControllerError("the function returned before apply_children, so its children are unknown")
     # The function has not applied all children, perhaps because it waits for a child to become ready. `Children.ready`
-    # is always true in a dry run, but the function may have read the child's status itself. Name that child in the
-    # error.
+    # is always true in a dry run, but the function may have read the child's status itself. So mention the first
+    # unready child in the error message.
     unchanged = [each for each in outcomes if each.stored is not None and each.stored.resource_version != NEW_VERSION]
     waiting = f", and may be waiting for {unready[0]}" if (unready := first_unready(unchanged)) else ""
     raise ControllerError(f"the function did not apply all children{waiting}")

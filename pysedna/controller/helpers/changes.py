@@ -1,4 +1,4 @@
-"""Pure functions that find what was changed in an object, and apply those changes to another version of the object."""
+"""Pure functions that find what was changed in an object, and repeat those changes on another version of the object."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 from informers import Json, Object
 from informers.objects import match_items
 
-_KEYS = ("type", "name", "id")  # the fields that usually identify the items of a list in a status
+_KEYS = ("type", "name", "id")  # in the lists of a status, one of these fields usually identifies an item
 
 
 def content_of(obj: Object) -> Json:
@@ -18,8 +18,8 @@ def content_of(obj: Object) -> Json:
 def with_changes(stored: Any, before: Any, after: Any) -> Any:
     """Return `stored` with the changes that led from `before` to `after`.
 
-    `before` is `stored` after a round trip through a model class. Fields that the model does not know, or that the
-    model serializes differently, keep their values from `stored`.
+    `before` is the result of a round trip of `stored` through a model class. If the model does not know a field, or
+    serializes it differently, the field keeps its value from `stored`.
     """
     if stored == before == after:
         return stored

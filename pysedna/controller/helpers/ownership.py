@@ -147,8 +147,8 @@ def create_or_update(
     If `resource` comes from `Context.client`, the object is read from the controller's cache if possible (see
     `Context.get`). If the cached object turns out to be stale, the object is read again from the server.
 
-    If you pass no `owner`, the owner references in `desired` and the references that `mutate` sets are checked instead.
-    None of them is allowed to replace the existing object's controller, or to add an owner unless `adopt` is True.
+    If you pass no `owner`, this function checks the owner references that `desired` contains or that `mutate` sets.
+    These references must not replace the existing object's controller. They may add an owner only if `adopt` is True.
 
     >>> from pysedna.testing import FakeClient
     >>> maps = FakeClient().resource("v1", "ConfigMap")
@@ -220,8 +220,8 @@ def _write(
             _check_owner(current, reference, adopt=adopt)
     if draft == current.to_dict():
         return current, "unchanged"
-    # `mutate` may have replaced the metadata. Restore the resourceVersion, so that the write succeeds only on the
-    # version whose ownership we have checked.
+    # `mutate` may have replaced the metadata. Restore the resourceVersion, because we have checked the owners only for
+    # that version. The write then fails if the object has changed since.
     draft["metadata"]["resourceVersion"] = current.resource_version
     stored = resource.replace(draft)
     return stored, "unchanged" if stored.resource_version == current.resource_version else "updated"

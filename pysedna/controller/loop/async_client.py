@@ -20,7 +20,7 @@ T = TypeVar("T")
 _WAIT_SECONDS = 2.0
 
 awaiting_stack: ContextVar[list[tuple[FrameType, int]] | None] = ContextVar("awaiting_stack", default=None)
-"""The stack, as (frame, line number) pairs, of the coroutine that awaits the request running on this thread.
+"""The stack of the coroutine that is waiting for this thread's request, as (frame, line number) pairs.
 
 The stack is recorded only after a test tool has set this variable to a list.
 """
@@ -61,7 +61,7 @@ class AsyncResource(Generic[ModelT]):
     `get`, `list`, `create`, `replace`, `patch`, `apply`, `delete` and `delete_collection` have the same parameters,
     results and errors as the methods of `informers.Resource`. Type checkers see the same signatures too.
 
-    If a coroutine is cancelled, it ends without waiting for its request, so the server may still apply a write. The
+    If a coroutine is cancelled, it ends without waiting for its request, so the server may still carry out a write. The
     next reconcile of the same key does not start until such a write request has returned.
 
     :param resource: the synchronous resource that sends the requests

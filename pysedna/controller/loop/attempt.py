@@ -123,8 +123,8 @@ class Attempt:
     def check(self) -> None:
         """See `Context.check`.
 
-        This method raises as soon as the manager begins to stop. The reconcile's client keeps working at that point, so
-        that a reconcile can finish its work.
+        This method raises as soon as the manager begins to stop. The reconcile's client still works during the
+        shutdown, so that the reconcile can finish its work.
         """
         if self.stop.is_set():
             raise Cancelled("the manager is stopping")

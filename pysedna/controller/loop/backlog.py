@@ -16,7 +16,7 @@ from workqueue import WorkQueue
 
 
 class Backlog:
-    """Collects the keys of the initial events, which a watch delivers for the objects already cached. Thread-safe.
+    """Collects the keys of initial events. A watch delivers one such event per object already cached. Thread-safe.
 
     All watches must be registered before any key is reconciled.
     """

@@ -3,7 +3,8 @@
 An object that is missing from a cache may still exist. The cache might not have synced, might have a selector, might
 cover other namespaces, or might have failed to decode an object. In those cases the read has to go to the server.
 
-A cache is *current* if it has synced and, on a newly elected leader, has caught up with the server since the election.
+A cache is *current* if it has synced. On a newly elected leader, the cache must also have caught up with the server
+since the election.
 """
 
 from __future__ import annotations
@@ -34,8 +35,8 @@ from pysedna.controller.loop.watches import CacheOptions
 if TYPE_CHECKING:
     from informers import Client, Resource
 
-# How many distinct reads `CachedReader` records with their key. For further reads it records only the kind. This bounds
-# the memory of a task (see `Manager.task`), which may keep reading new objects for months.
+# `CachedReader` records the key of each read, up to this many distinct reads. After that, it records only the kind.
+# This bounds the memory of a task (see `Manager.task`), which may keep reading new objects for months.
 _NOTED_KEYS = 1000
 
 
@@ -66,7 +67,7 @@ class Cache:
         return bool(allowed) and all(map(self.informer.is_current, allowed))
 
     def _allowed_namespaces(self) -> list[str]:
-        """Return the namespaces of the cache, except those that are out of date because reading them is forbidden."""
+        """Return the namespaces of the cache. Omit a namespace if it is out of date because we may not read it."""
         informer = self.informer
         sources = zip(informer.namespaces, informer.status().sources, strict=False)
         forbidden = FailureKind.FORBIDDEN.value
@@ -159,9 +160,9 @@ class CachedReader:
         return self.may_have_read_anything or (group, kind, key) in self._read or (group, kind, None) in self._read
 
     def invalidate(self, kind: GroupVersionKind, key: ObjectKey | None) -> None:
-        """Stop serving an object from the caches for the rest of this reconcile, which is about to write the object.
+        """Read an object from the server for the rest of this reconcile, because the reconcile is about to write it.
 
-        If `key` is None or has no name, stop serving all objects of the kind.
+        If `key` is None or has no name, all objects of the kind are read from the server instead of the caches.
         """
         # Record only kinds that are cached. A long-running task (see `Manager.task`) may write new objects of other
         # kinds for months, and `_written` would keep growing.

@@ -78,10 +78,10 @@ class Controller:
     :param min_interval: the minimum number of seconds between the starts of two reconciles of a key
     :param event_delay: returns how many seconds to wait after an event before its key is queued
     :param resync: seconds after which a key is reconciled again even without an event; 0 means never
-    :param selected_only: ignore a key from a watch of another kind if the key's object is not cached. This applies only
-        if the cache of the reconciled kind has selectors. An object that the selectors exclude would look deleted to
-        the reconcile
-    :param run_all: sends the requests of a reconcile that do not depend on each other, possibly concurrently
+    :param selected_only: ignore a key that a watch of another kind produces, unless the key's object is cached. This
+        option matters only if the cache of the reconciled kind has selectors. If the selectors exclude an object, the
+        reconcile would wrongly conclude that the object was deleted
+    :param run_all: sends a reconcile's independent requests, possibly concurrently
     :param needs_leadership: whether the manager runs the controller only on the leader. Also available as an attribute
     :param is_ours: returns whether a key belongs to this replica. Other keys are dropped
     :raises ValueError: `workers` or `timeout` is not positive, or `min_interval` is negative or infinite
@@ -145,7 +145,7 @@ class Controller:
         self._lock = threading.Lock()
         self._running: set[ObjectKey] = set()
         self._gained: set[int] = set()  # the buckets (shards) newly assigned to us, whose keys are not queued yet
-        # The optional kinds that the server does not serve, each with how often its informer has listed it. See `tick`.
+        # Pairs of an optional kind that is not served and the number of times its informer has listed it. See `tick`.
         self._missing: set[tuple[GroupVersionKind, int]] = set()
         self._fatal: BaseException | None = None
 
@@ -193,15 +193,15 @@ class Controller:
             if not poll_until(self.is_ready, stop):
                 return
             self.tick()
-            # Forget which buckets (shards of keys) were assigned to us so far. The initial events queue their keys.
+            # Clear the newly assigned buckets (shards of keys), because the initial events queue their keys anyway.
             self._take_gained()
             backlog = Backlog(self.queue)
             # An observer is a callback that sees every event of a watch, and may record facts that every reconcile
             # needs. So watches with observers also have to deliver their initial events before the workers start.
             first = [self.sources[0], *(source for source in self.sources[1:] if source[0].observers)]
             others = [source for source in self.sources[1:] if not source[0].observers]
-            # Each watch delivers its events on its own thread. Register the other watches later, so that they do not
-            # compete for the CPU with the watch of the reconciled kind, which finds the most urgent keys.
+            # Each watch delivers its events on its own thread. The watch of the reconciled kind finds the most urgent
+            # keys. Register the other watches later, so that they do not compete with it for the CPU.
             if not poll_until(self._register_all(first, backlog, registrations), stop):
                 return
             have_synced = self._register_all(others, backlog, registrations)
@@ -259,10 +259,10 @@ class Controller:
 
         If the server has stopped serving an optional kind, queue all keys.
         """
-        # If a kind that has no objects is removed from the server, no watch event reports the removal, so we compare
-        # the missing kinds with those of the last tick. Comparing the kinds alone would overlook a kind that was
-        # installed, seen by a reconcile, and removed again between two ticks. But its informer has then listed the kind
-        # once more, so we also compare how often each missing kind has been listed.
+        # If a kind without objects is removed from the server, no watch event reports the removal. So we check whether
+        # more kinds are missing than at the last tick. That check alone would overlook a kind that was installed, seen
+        # by a reconcile, and removed again between two ticks. In that case the kind's informer has sent one more
+        # successful list request, so we also compare the number of these requests.
         absent = [cache for cache in self.caches if cache.is_absent()]
         missing = {(each.kind, sum(source.snapshots for source in each.informer.status().sources)) for each in absent}
         if missing - self._missing:
@@ -284,7 +284,7 @@ class Controller:
     def hand_over(self) -> set[ObjectKey]:
         """Forget the keys that move to another replica. Called by the manager.
 
-        Return the moving keys for which a reconcile or a task is still running.
+        Return those of the moving keys that still have a running reconcile or task.
         """
         with self._lock:
             busy = {key for key in self._running if not self._is_ours(key)}
@@ -338,8 +338,8 @@ class Controller:
         def enqueue(key: ObjectKey, event: Event, priority: int) -> None:
             if not should_queue(key):
                 return
-            # A watch of another kind may map an event to a key that our own cache does not cover. Drop such a key. If
-            # the object is missing only because our cache lags behind, the object's own event will queue the key later.
+            # A watch of another kind may map an event to a key outside the cache of the reconciled kind. Drop such a
+            # key. If the object is missing only because the cache lags behind, its own event will queue the key later.
             if mapped and not (self.cache.has(key) if self._selected_only else self.cache.covers(key)):
                 return
             if _log.isEnabledFor(logging.DEBUG):
@@ -377,7 +377,7 @@ class Controller:
                 # Check `stop` too, because a queue that is shutting down still hands out the keys that were ready.
                 if self._is_ours(key) and not stop.is_set():
                     self.processor.process(key, stop)
-            except BaseException as error:  # noqa: BLE001 - such as SystemExit; `run` raises it and ends the controller
+            except BaseException as error:  # noqa: BLE001 - `run` re-raises even SystemExit, which ends the controller
                 self._fatal = error
                 return
             finally:

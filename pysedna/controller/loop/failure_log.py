@@ -17,7 +17,7 @@ from pysedna.controller.loop.result import Decision, Ending
 from workqueue import Clock
 
 _TRACEBACKS = 1000  # how many logged tracebacks a controller remembers
-_FAILURES = 10_000  # for how many keys a controller remembers the last failure
+_FAILURES = 10_000  # a controller remembers the last failure of at most this many keys
 _REMINDER_SECONDS = 600.0  # time until the same failure is logged again
 
 
@@ -77,9 +77,9 @@ class TracebackLog:
         self._lock = threading.Lock()
 
     def reference(self, error: Exception) -> str | None:
-        """Return a note that the traceback of `error` was logged before, or None if the caller must log it now.
+        """Return a note if the traceback of `error` was logged before. Return None if the caller must log it now.
 
-        The result is "" if `error` has no traceback, because it was returned instead of raised.
+        The result is "" if `error` has no traceback, which happens if the reconcile returned it instead of raising it.
         """
         lines = _lines_of_code(error)
         if not lines:

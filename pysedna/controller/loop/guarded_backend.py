@@ -123,7 +123,7 @@ class GuardedBackend:
             response = self._backend.call(request, self._admit(timeout, request))
             self.reader.seen_secrets.add(kind, response)
             return response
-        # Stop reading the object from the caches before we send the write, because even a failed write may be applied.
+        # Stop reading the object from the caches before we send the write. Even a write that fails may take effect.
         self.reader.invalidate(kind, request.key)
         if "dryRun" in request.query:
             self.reader.note_read(kind, request.key)
@@ -206,8 +206,9 @@ def _report_write(request: Request, response: bytes, on_write: OnWrite) -> None:
 def is_held(obj: Object) -> bool:
     """Return whether the server still keeps an object that is being deleted.
 
-    This function follows ``ShouldDeleteDuringUpdate`` in the API server. An update that removes the last finalizer
-    deletes the object. The response to such an update still contains the object, with its previous resourceVersion.
+    This function follows ``ShouldDeleteDuringUpdate`` in the API server. When an update removes the last finalizer, the
+    server deletes the object. The response to such an update still contains the object, with its previous
+    resourceVersion.
     """
     if (obj.api_version, obj.kind) == ("v1", "Namespace") and obj.get("spec", {}).get("finalizers"):
         return True

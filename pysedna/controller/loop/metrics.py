@@ -104,7 +104,7 @@ def register_buckets(registry: CollectorRegistry, count: Callable[[], int]) -> N
 
 
 class ProcessRegistry(CollectorRegistry):
-    """The registry of a process with one manager. It exports the manager's metrics, then the default registry's.
+    """The registry of a process with one manager. It exports the metrics of the manager and of the default registry.
 
     The default registry has the user's metrics, `process_*` and `python_*`. If one of these metrics has the same name
     as a metric of the manager, only the manager's metric is exported, and a warning is logged. A scrape with duplicate

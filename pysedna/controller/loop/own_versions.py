@@ -12,8 +12,8 @@ from collections.abc import Callable
 
 from informers import Object, ObjectKey
 
-# The maximum number of writes that are remembered until their events arrive. A limit is needed because some events
-# never arrive, since a relist skips them. Forgetting a write too early only causes an extra reconcile.
+# The maximum number of writes that are remembered until their events arrive. A limit is needed, because a relist can
+# skip an event, which then never arrives. Forgetting a write too early only causes an extra reconcile.
 _AWAITED_EVENTS = 4096
 ABSENT = ""
 """The resourceVersion that stands for an object that does not exist."""
@@ -22,14 +22,14 @@ ABSENT = ""
 class OwnVersions:
     """Tracks our own writes to objects of one kind, until the watch events for these writes arrive. Thread-safe.
 
-    :param release: called if an event that was held back during our write turns out to come from another client. It is
-        called once with the old state of the object, if there is one, and once with the new state
+    :param release: events are held back during our own write. If such an event turns out to come from another client,
+        this function is called with the old state of the object (if there is one), and then with the new state
     """
 
     def __init__(self, release: Callable[[Object], None]) -> None:
         self._release = release
         self._lock = threading.Lock()
-        # Maps a key and a resourceVersion to the resourceVersion that our write replaced it with.
+        # Maps (key, resourceVersion before our write) to the resourceVersion after our write.
         self._successors: OrderedDict[tuple[ObjectKey, str], str] = OrderedDict()
         # The held-back events of each object that has a write in flight.
         self._held: dict[ObjectKey, list[tuple[Object | None, Object]]] = {}
@@ -39,7 +39,7 @@ class OwnVersions:
         held: list[tuple[Object | None, Object]] = []
         with self._lock:
             is_first = self._held.setdefault(key, held) is held
-        if not is_first:  # another reconcile is writing this object, so let our event count as another client's
+        if not is_first:  # another reconcile is writing this object; treat our write like a write of another client
             return send()
         written = None
         try:

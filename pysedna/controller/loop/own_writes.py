@@ -1,8 +1,8 @@
-"""Lets a controller read its own writes, by delaying a key until the caches show what its earlier reconciles wrote.
+"""Lets a controller read its own writes: a key's next reconcile waits until the caches show the key's earlier writes.
 
-A reconcile that read a stale cache would repeat what the previous reconcile did, such as creating another pod with a
-generated name. The controller does not wait for writes to kinds that it does not watch, or for writes that a restore of
-etcd has undone.
+With a stale cache, a reconcile would repeat the work of the previous reconcile. For example, it would create a second
+pod with a generated name. The controller does not wait for a write if it does not watch the written kind, or if a
+restore of etcd has undone the write.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class OwnWrites:
         self._lock = threading.Lock()
 
     def __len__(self) -> int:
-        """Return the number of keys whose writes have not been seen in the caches yet."""
+        """Return the number of keys that have writes which the caches have not shown yet."""
         return len(self._waits)
 
     def record(self, key: ObjectKey, kind: Kind, target: ObjectKey, stored: Object | None, *, uid: str = "") -> None:
@@ -129,6 +129,6 @@ def _wait_for_write(cache: Cache, stored: Object, timeout: float) -> None:
 def _until(is_listed: Callable[[], bool], wait: Wait) -> Wait:
     """Return a function that calls `wait`, unless the cache has relisted since the write.
 
-    A list that was taken after the write either shows the write, or proves that no event for the write will come.
+    If the cache has relisted after the write, it either shows the write already, or will never get an event for it.
     """
     return lambda timeout: None if is_listed() else wait(timeout)

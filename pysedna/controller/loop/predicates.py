@@ -25,10 +25,10 @@ def _changed(event: Event, read: Callable[[Object], Any]) -> bool:
 
 
 def generation_changed(event: Event) -> bool:
-    """Drop updates that leave the spec unchanged, such as updates of status, labels, annotations, finalizers or owners.
+    """Drop updates that leave the spec unchanged, such as edits of status, labels, annotations, finalizers or owners.
 
-    This is controller-runtime's ``GenerationChangedPredicate``. Some kinds, such as ConfigMap, have no generation, so
-    the predicate drops even the updates that change their content.
+    This is controller-runtime's ``GenerationChangedPredicate``. Some kinds, such as ConfigMap, have no generation. For
+    these kinds, the predicate drops an update even if it changes the object's content.
 
     :param event: the event to filter. Additions, deletions and updates that set the deletionTimestamp always pass
     """
@@ -37,7 +37,7 @@ def generation_changed(event: Event) -> bool:
 
 @checked
 def field_changed(path: str) -> Predicate:
-    """Drop updates that do not change a field. A missing field counts as null.
+    """Drop updates that do not change the field at `path`. A missing field counts as null.
 
     With the path "metadata.labels", "metadata.annotations" or "metadata.resourceVersion", this is controller-runtime's
     ``LabelChangedPredicate``, ``AnnotationChangedPredicate`` or ``ResourceVersionChangedPredicate``.

@@ -1,7 +1,7 @@
 """`Processor`: what a worker does with one key from the queue.
 
 The processor checks that the reconcile may start, calls the handler, counts and logs the outcome, and queues the key
-again if `result.decide` says so. It starts no threads, so the `Driver` that tests use can call it too.
+again if `result.decide` says so. It starts no threads, so tests can call it too, through `Driver`.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ _log.addFilter(redact_record)
 # How long a worker waits for the caches to show the writes of a key's previous reconcile. If the caches are still
 # behind, the key is queued again with this same delay.
 _CACHE_SECONDS = 1.0
-_SYNC_SECONDS = 10.0  # how long a reconcile waits for the first list of a cache that the controller does not watch
+_SYNC_SECONDS = 10.0  # how long a reconcile waits for a cache to sync, if its controller does not watch that cache
 _ABANDONED = Decision(Ending.ABANDONED)
 _UNTRACED = nullcontext(lambda outcome: None)
 
@@ -67,7 +67,7 @@ class ControllerStatus:
 
 
 class Processor:
-    """Reconciles keys on the threads that call it, one key per call. The parameters are described in `Controller`."""
+    """Reconciles one key per call, on the caller's thread. The parameters are described in `Controller`."""
 
     def __init__(
         self,
@@ -140,7 +140,7 @@ class Processor:
             result: object = self._handler(key, attempt)
             if result is not None and inspect.isawaitable(result):
                 result = self._run_coroutine(result, attempt)
-        except Exception as error:  # noqa: BLE001 - any failure of a reconcile is an outcome: counted, logged, retried
+        except Exception as error:  # noqa: BLE001 - every failure of a reconcile is counted, logged and retried
             return error
         finally:
             on_unsynced_read.reset(token)

@@ -24,11 +24,11 @@ class NamedBy:
     via: Any = None  # a `Watch`, which cannot be imported here because its module imports this module
 
     def bind(self, referrers: SharedInformer, model: type[Any], to_keys: Any) -> Callable[[Object], list[ObjectKey]]:
-        """Return the mapping function for a watch, after adding the index that the function needs to `referrers`.
+        """Add an index to the informer `referrers`, and return a mapping function for a watch that uses the index.
 
-        `referrers` is the informer of the objects that contain the references. The index finds these objects by the
-        object that they refer to. The returned function looks up a changed object in the index, and passes each
-        referring object to `to_keys`.
+        `referrers` caches the objects that contain the references. The index maps each referenced object to the objects
+        that refer to it. The returned function looks up a changed object in the index, and passes each referring object
+        to `to_keys`.
         """
         if isinstance(self.field, str) and model is not Object:
             _check_path(msgspec.inspect.type_info(model), self.field.removeprefix(".").split("."))
@@ -46,14 +46,14 @@ class NamedBy:
 
 @checked
 def named_by(field: str | Names, *, via: object = None) -> NamedBy:
-    """Return a mapping for `Watch` that reconciles the objects which refer to a watched object by name.
+    """Return a mapping for `Watch`. It maps a watched object to the reconciled objects that refer to it by name.
 
     The referring objects are reconciled when the watched object is created, changed or deleted. A name refers to an
     object in the same namespace as the referring object, or to a cluster-scoped object. In controller-runtime, you
     would need a field index and a map function for this.
 
     A path in `field` uses the field names of the manifest, not the Python attribute names. If the controller's model
-    class is a struct or dataclass that lacks the field, adding the controller raises ValueError.
+    class is a struct or dataclass and lacks the field, you get a ValueError when you add the controller.
 
     >>> from pysedna.controller import Watch
     >>> secrets = Watch(("v1", "Secret"), named_by("spec.volumes.secret.secretName"))
@@ -93,7 +93,7 @@ def _check_path(schema: msgspec.inspect.Type, path: Sequence[str]) -> None:
 
 
 def _keys(value: Any, path: Sequence[str], namespace: str) -> Iterator[str]:
-    """Yield the keys of all objects that the references found at `path` in `value` might refer to."""
+    """Find the references at `path` in `value`, and yield the key of every object that they might refer to."""
     match value:
         case None:
             pass

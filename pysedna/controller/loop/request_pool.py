@@ -1,4 +1,4 @@
-"""Sends the independent requests of a reconcile concurrently, so that their network waits overlap.
+"""Sends the independent requests of a reconcile concurrently, so that they wait for the network at the same time.
 
 The requests form one list of tasks. The thread of the reconcile takes tasks from that list until it is empty, and asks
 the pool for helper threads that do the same. If all helpers are busy with other reconciles, the reconcile runs all its
@@ -26,7 +26,7 @@ RunAll = Callable[[Sequence[Task]], None]
 
 THREADS = 16
 _FAST = 0.005  # seconds; if a request takes less than this, the server is considered fast
-_FAST_FOR = 1.0  # seconds for which the server is considered fast after such a request
+_FAST_FOR = 1.0  # seconds for which the server is considered fast after it has answered a request within `_FAST`
 
 
 def one_by_one(tasks: Sequence[Task]) -> None:

@@ -1,6 +1,6 @@
 """`Result`, the return value of a reconcile, and the rules for what happens to its key afterwards.
 
-`decide` implements these rules as a pure function. The controller applies the decision and records it in the metrics.
+`decide` implements these rules as a pure function. The controller carries out the decision and counts it in metrics.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """`Resync`: the keys that a controller may have to reconcile again although no event asks for it.
 
 A reconcile may have seen a state that no event will ever show, such as a child that was created and deleted while the
-watch was down. So all keys are queued again when events were lost. As a safety net, a key is also queued when it has
-not been reconciled for a whole resync period. Only keys that were reconciled before are tracked, so that a resync does
-not queue objects that the controller's predicates exclude.
+watch was down. So when events are lost, the controller queues all keys again. As a safety net, it also queues a key
+that has not been reconciled for a whole resync period. A key is tracked only after its first reconcile. Otherwise a
+resync would queue objects that the controller's predicates exclude.
 """
 
 from __future__ import annotations

@@ -36,7 +36,7 @@ class Runtime:
 
     def __init__(self, manager: object, name: str, on_early_end: Callable[[BaseException], None]) -> None:
         self.values: dict[Lifespan[Any], Any] = {}
-        """The value that each open lifespan has yielded. A lifespan that has a value before startup is not run."""
+        """The value that each open lifespan has yielded. If a value is set before startup, its lifespan is not run."""
         self.lifespans: list[Lifespan[Any]] = []
         self.threads = REQUESTS
         """The size of the event loop's thread pool. Changing it has no effect once the loop has started."""
@@ -48,7 +48,7 @@ class Runtime:
         self._on_early_end = on_early_end
 
     def use_stand_ins(self, stand_ins: Values | None) -> None:
-        """Use the values in `stand_ins` instead of running the lifespan functions that are its keys. Meant for tests.
+        """Replace lifespans with test doubles. `stand_ins` maps a lifespan function to the value to use instead.
 
         Raises ValueError for a function that was not passed to `Manager.lifespan`.
         """

@@ -1,7 +1,7 @@
 """Maps the events of informers to the keys that a controller queues, and to their priority. Pure functions.
 
 When many keys are queued at once, they get a lower priority, so that they do not delay an object that has just changed.
-This happens after a restart, a relist, or a change of a Secret that thousands of objects refer to.
+Many keys are queued after a restart, after a relist, or when thousands of objects refer to a Secret that changes.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ Map = Callable[[Object], Iterable[ObjectKey]]
 @checked
 @dataclass(frozen=True, kw_only=True)
 class CacheOptions:
-    """Which objects of a kind a controller caches, and how much of each, like controller-runtime's ``cache.ByObject``.
+    """Selects the objects that a controller caches, and their fields, like controller-runtime's ``cache.ByObject``.
 
     `Watch` and `Owns` take the same keywords. Controllers that give the same options share a cache.
 
@@ -39,7 +39,7 @@ class CacheOptions:
     :param namespaces: the namespaces to cache, instead of the manager's namespaces. `ALL_NAMESPACES` means all
     :param metadata_only: fetch and cache the objects without spec, data and status
     :param managed_fields: keep metadata.managedFields, even if the client drops them
-    :param transform: applied to each object before it is cached. It must be fast, and must not change the object's key
+    :param transform: called on each object before it is cached. It must be fast, and must not change the object's key
     :param optional: let the controller run even if the server does not serve the kind. When the server starts to serve
         the kind, the controller reconciles all its objects again
     """
@@ -89,9 +89,9 @@ class Owns(CacheOptions):
     :param keep: whether a child is never deleted, not even when its owner is deleted. By default only CRDs are kept. To
         override this for a single child, annotate it with ``pysedna.io/keep`` ("true" or "false") or with
         ``helm.sh/resource-policy: keep``
-    :param strict: if True, a manifest with an unknown field, or with a duplicate port or environment variable, is
-        rejected, as server-side apply does. If False, a new child is created despite such a mistake, but applying the
-        same manifest to an existing child still fails
+    :param strict: if True, a manifest is rejected if it has an unknown field, a duplicate port or a duplicate
+        environment variable. Server-side apply does the same. If False, a new child is created despite such a mistake,
+        but applying the same manifest to an existing child still fails
     :param ready: a readiness check to use instead of `readiness`. It takes a child (a model if `kind` is a class), and
         returns a bool or a `Readiness`
     :raises ValueError: the options contradict each other
@@ -133,8 +133,8 @@ class Watch(CacheOptions):
     :param map: a function that returns the keys to reconcile for an object. For an update, it is called with both the
         old and the new state. You can also pass the result of `named_by`, or `every_object`
     :param predicates: filter the events. An event must pass all of them
-    :param observers: functions that are called with every event, before the predicates. Use them to record information
-        from an event that the cache will no longer have when the reconcile runs
+    :param observers: functions that are called with every event, before the predicates. Use them to save information
+        that will be gone from the cache by the time the reconcile runs
     """
 
     kind: Kind
@@ -194,7 +194,7 @@ def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event, int], None]
 def mapped_keys(to_keys: Map, obj: Object) -> Iterable[ObjectKey]:
     """Call the map of a `Watch`, and return the keys for `obj`.
 
-    Raises TypeError if the map returns a single key instead of a list, because iterating would split the key up.
+    Raises TypeError if the map returns a single key instead of a list. The parts of that key would be taken for keys.
     """
     keys = not_coroutine(to_keys(obj), "map")
     is_list = isinstance(keys, Iterable) and not isinstance(keys, str | ObjectKey | Mapping)
@@ -212,8 +212,8 @@ def initial_priority(obj: Object) -> int:
     """Return the queue priority of an object that a controller finds at startup.
 
     An object gets priority 0 if it is being deleted, or if its generation is greater than the observedGeneration in its
-    status. An object without a status may be new, or its kind may have no status. Because we cannot tell which, it gets
-    a priority between that of changed and that of unchanged objects.
+    status. An object without a status may be new, or its kind may have no status. Because we cannot tell which, such an
+    object ranks below changed objects and above unchanged objects.
     """
     if obj.deletion_timestamp is not None:
         return 0

@@ -1,4 +1,4 @@
-"""Keeps a new leader from acting on caches that are older than its election, and reports caches that stay behind.
+"""Makes a new leader wait until its caches are up to date, and reports caches that stay behind.
 
 The watches of a standby replica may have stalled for minutes. If the replica acted on such stale caches, it would undo
 what the previous leader did. So after an election every cache catches up (`SharedInformer.catch_up`), and each
@@ -28,7 +28,7 @@ class CatchUpMonitor:
     """A background job on the leader that ends once the caches have caught up with the server after the election.
 
     The monitor raises if, after `max_wait` seconds, a cache has an error and no controller can work. The manager then
-    stops and releases the Lease, so that another replica, whose caches may work, can take over.
+    stops and releases the Lease. Another replica can then take over, and its caches may be in better shape.
 
     :param can_work: returns whether any controller of the leader has the caches that it needs
     """

@@ -37,8 +37,8 @@ class Declarations:
         self._webhooks: dict[str, Webhook] = {}  # by path
         self._conversions: list[Conversion] = []
         # A permit says which verbs are needed on a kind. The permits may depend on the scope and the subresources of
-        # the kind, which are known only when the CRDs are passed to `permissions`. So we store functions that compute
-        # the permits later.
+        # the kind. We learn these only when the caller passes the CRDs to `permissions`. So we store functions that
+        # compute the permits later.
         self._permits: list[Callable[[Resources], Iterable[Permit | RolePermit]]] = []
         after_fork(self, Declarations._after_fork)
 
@@ -118,7 +118,7 @@ class Declarations:
         names: Sequence[str] = (),
         namespace: str | None = None,
     ) -> None:
-        """Declare API requests that your own code sends, so that `permissions` includes what they need.
+        """Declare the API requests that your own code sends, so that the result of `permissions` allows them.
 
         The call itself grants nothing in the cluster.
 
@@ -146,9 +146,9 @@ class Declarations:
 
     @checked
     def permissions(self, crds: Iterable[Definition] = ()) -> list[Permission]:
-        """Return the permissions that the controllers, leader election and `permit` need, sorted. Sends no request.
+        """Return the sorted permissions for the controllers, the leader election and the calls of `permit`.
 
-        `rbac_manifests` turns the result into roles and bindings.
+        This method sends no request. `rbac_manifests` turns the result into roles and bindings.
 
         :param crds: the CustomResourceDefinitions of custom kinds, or their `informers.ResourceInfo`. A custom kind
             that is not listed is assumed to be namespaced, with the regular English plural as its resource name
@@ -163,8 +163,8 @@ class Declarations:
 
         Each function gets its own copy of an object, and returns an instance of the other class with the `spec` filled
         in. The metadata is copied for you. The status is copied too, if it has the same schema in both versions. If the
-        other version has no field for a value, save the value in an annotation of the function's argument. In the
-        function that converts back, pop that annotation and restore the value.
+        other version has no field for a value, save the value in an annotation on the object that the function
+        receives. In the function that converts back, pop that annotation and restore the value.
 
         The functions run on every replica and on several threads, even before the caches have synced. They must not
         make requests. If a function raises, the API request that needed the conversion fails. See

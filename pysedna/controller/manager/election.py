@@ -1,7 +1,7 @@
 """Connects a manager to leader election: starts its controllers when it is elected, and checks that it may still act.
 
-The elector runs on its own thread. The manager holds the lease until its workers have stopped. If the lease is lost
-before that, the manager stops. Gaining, releasing and losing the lease are recorded as Kubernetes events on the Lease.
+The elector runs on its own thread. The manager holds the lease until its workers have stopped. If the manager loses the
+lease earlier, it stops. Gaining, releasing and losing the lease are recorded as Kubernetes events on the Lease.
 
 There are two groups of runnables. The "leaders" run only on the elected replica. The "members" are used only in a
 sharded election, in which all replicas join the same Lease and divide the keys among them. The "members" run on each
@@ -37,10 +37,10 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 # Seconds that the elector waits for the workers after the election is cancelled. The wait is short, because the manager
-# cancels the election only after it has waited for the workers itself. A worker that is still running will not end
-# soon.
+# has already waited for the workers before it cancels the election. A worker that is still running by then is unlikely
+# to end soon.
 _WORKER_TIMEOUT = 0.5
-_LOOKUP_TIMEOUT = 0.25  # seconds to find out who leads after we lost the lease; short, as the process should exit soon
+_LOOKUP_TIMEOUT = 0.25  # seconds to look up the new leader after we lose the lease; keep it short to exit quickly
 
 
 @checked
@@ -150,7 +150,7 @@ class Campaign:
             self._leaders.start()
 
     def close(self) -> None:
-        """Stop competing for the lease when the manager begins to stop. A lease that is held is kept until `cancel`."""
+        """Stop competing for the lease when the manager begins to stop. A leader keeps the lease until `cancel`."""
         with self._lock:
             self._closed = True
             if self._leadership is None:
@@ -168,7 +168,7 @@ class Campaign:
         except leaderelection.WorkerStuck as error:
             if self._leadership is None or not self._leadership.lost:
                 _log.error("not releasing the lease, it will expire: %s", error)
-        except Exception as error:  # noqa: BLE001 - whatever ends the elector ends the manager
+        except Exception as error:  # noqa: BLE001 - any failure of the elector must stop the manager
             self._on_failure(error)
 
     def _lead(self, leadership: leaderelection.Leadership) -> None:

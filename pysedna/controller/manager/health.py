@@ -1,8 +1,9 @@
 """HTTP server for /healthz, /readyz and /metrics, and for additional pages.
 
 The endpoints work as in Kubernetes. `/readyz` runs all checks, and `/readyz/<name>` runs one check. `?exclude=name`
-skips a check and can be repeated. `?verbose` lists the results. If a check raises, the status is 500 and the results
-are always listed, with the exception's message. A check may return a string, which is listed with its result.
+skips a check and can be repeated. `?verbose` lists the results. If a check raises, the status is 500, and the response
+lists the results and the exception's message even without `?verbose`. A check may return a string, which is listed with
+its result.
 """
 
 from __future__ import annotations

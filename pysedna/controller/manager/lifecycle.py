@@ -87,7 +87,8 @@ class Lifecycle:
         self.events = EventBroadcaster(client, on_result=PrometheusEventMetrics(registry))
         self.runtime = Runtime(owner, name, partial(self._on_failure, Runtime.name))
         self._base_runnables = RunnableGroup(name, self._on_failure)
-        self._lifespan_failure: RunnableFailed | None = None  # kept here because nobody reads `_inbox` during shutdown
+        # A lifespan's failure is kept here, because nobody reads `_inbox` during shutdown.
+        self._lifespan_failure: RunnableFailed | None = None
         self._base_runnables.add(self.runtime)
         self.others = RunnableGroup(f"{name}-others", self._on_failure)
         """The runnables that run on every replica."""
@@ -165,7 +166,7 @@ class Lifecycle:
 
     @contextmanager
     def adding_informers(self) -> Iterator[None]:
-        """Start the informers that the block creates, if the manager has already started its other informers."""
+        """Start any informers that are created in the ``with`` block, if the other informers are already running."""
         with self._lock:
             yield
             if self._caches_started:
@@ -212,7 +213,7 @@ class Lifecycle:
             self._caches_started = True
             self._informers.start()
         self.others.start()
-        # Join the election only when a controller has its caches. A replica that cannot work must not take the lease.
+        # Join the election only after one controller's caches have synced. A replica that cannot work must not lead.
         self._wait_for_caches(stop, or_until=self._can_lead)
         self._pause(stop, 0.0)
         if self.campaign is None:
@@ -224,7 +225,8 @@ class Lifecycle:
         self._wait_for_caches(stop)
 
     def _catch_up(self) -> None:
-        # The watches may have stalled while this replica was on standby. If so, idle connections are probably dead too.
+        # The watches may have stalled while this replica was on standby. If so, the client's idle connections are
+        # probably dead too.
         self._client.drop_idle_connections()
         self._informers.catch_up()
         self._start_monitor()
@@ -286,7 +288,7 @@ class Lifecycle:
         return True
 
     def _pause(self, stop: threading.Event | None, seconds: float) -> None:
-        """Wait for `seconds`. Raise _Stop if the manager is asked to stop, or the error if a part of it has failed."""
+        """Wait for `seconds`. Raise _Stop if the manager is asked to stop. If a component fails, raise its error."""
         try:
             message = self._inbox.get(block=seconds > 0, timeout=seconds or None)
         except Empty:
@@ -311,7 +313,7 @@ class Lifecycle:
         for group in (self.others, self._members, self.leaders):
             group.request_stop()
             stuck += group.join(deadline.left())
-        self._abandoned.set()  # from now on, requests of reconciles that are still running raise Cancelled
+        self._abandoned.set()  # if a reconcile is still running, its requests raise Cancelled from now on
         self.requests.close(wait=not stuck)
         # The informers and the election stop within a second, so give them a little time even after the deadline.
         extra = _EXTRA_SECONDS if wait else 0.0

@@ -1,8 +1,8 @@
 """The manager: runs controllers and other runnables on one client and one set of caches.
 
 This module has the methods that add controllers and runnables (background jobs, see `Runnable`). The module `lifecycle`
-starts and stops them, `watched` finds the informers for the controllers' watches, and `declarations` collects webhooks,
-conversions and permissions.
+starts and stops them. The module `watched` finds the informers for the controllers' watches. The module `declarations`
+collects webhooks, conversions and permissions.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class WorkerOptions(TypedDict, total=False):
 
 
 class ReconcilerOptions(WorkerOptions, total=False):
-    """The keyword arguments of `Manager.reconciler` whose types do not depend on the reconciled kind."""
+    """Those keyword arguments of `Manager.reconciler` that have the same type for every reconciled kind."""
 
     manages: Callable[[Object], bool] | None
     owns: Sequence[Kind | Owns]
@@ -218,11 +218,11 @@ class Manager(Declarations):
     ) -> Controller:
         """Add a controller that calls ``reconcile(obj, context)`` with a copy of each object that is not being deleted.
 
-        After the function has run, its changes to the status of the copy are stored. Its other changes to the copy are
-        not stored. An exception is recorded as a Warning event. For a custom kind, the library also sets
-        observedGeneration and the Ready condition in the status. If the function raises, Ready reports the exception.
-        Otherwise Ready reflects the readiness of the children, unless the function sets Ready itself. The function may
-        be `async`. Its return value and its exceptions have the same meaning as for a `Reconciler`.
+        After the function has run, the library stores the status of the copy. Other changes to the copy are not stored.
+        An exception is recorded as a Warning event. For a custom kind, the library also sets observedGeneration and the
+        Ready condition in the status. If the function raises, Ready reports the exception. Otherwise Ready reflects the
+        readiness of the children, unless the function sets Ready itself. The function may be `async`. Its return value
+        and its exceptions have the same meaning as for a `Reconciler`.
 
         :param kind: a model class, or (api_version, kind). With a pair, the functions get dicts
         :param reconcile: makes the actual state match the object's desired state, see `Context.apply_children`
@@ -233,7 +233,8 @@ class Manager(Declarations):
         :param manages: returns whether an object has opted in, based on its labels or annotations. Objects that have
             not opted in are ignored. If an object opts out later, `finalize` is called and the object's children are
             pruned. See docs/howto/opt-in.md
-        :param owns: the kinds of the children, or `Owns`. Of these kinds, only this controller's children are cached
+        :param owns: the kinds of the children, each optionally wrapped in `Owns`. Objects of these kinds are cached
+            only if they are children of this controller
         :param name: the controller's name. It is also used in the field manager, the finalizer and a label on the
             children, so keep it stable. The default consists of the manager's name, the kind and its group, such as
             "shop.app.example.com"
@@ -248,8 +249,9 @@ class Manager(Declarations):
         :param forget: called instead of `reconcile` with the key of an object that is gone, has left the cache or
             moves to another replica. Use it to drop the state that this process holds for the object. It needs no
             finalizer, and may be called for a key that never existed
-        :param while_paused: called instead of `reconcile` while the object is paused, see `is_paused`. Use it to report
-            the pause yourself if your status has its own conventions. The function should change nothing but the status
+        :param while_paused: called instead of `reconcile` while the object has the annotation ``pysedna.io/paused``,
+            see `is_paused`. Use it to report the pause yourself if your status has its own conventions. The function
+            should change nothing but the status
         :param watches: see `controller`
         :param predicates: see `controller`
         :param cache: see `controller`
@@ -308,8 +310,8 @@ class Manager(Declarations):
         :param reconcile: a function of (key, context), see `Reconciler`. An `async` function runs on the manager's
             single event loop and must not block it. Use `context.async_client` for requests, and `asyncio.to_thread`
             for other blocking calls
-        :param owns: the kinds of the children, or `Owns`. An event of a child queues the child's controller owner, if
-            that owner is of `kind`
+        :param owns: the kinds of the children, each optionally wrapped in `Owns`. When a child changes, its controller
+            owner is reconciled, provided that the owner is of `kind`
         :param watches: additional kinds to watch, each with its own mapping to keys
         :param predicates: filter the events of `kind` itself
         :param cache: selects which objects of `kind` are cached, and therefore reconciled
@@ -371,7 +373,7 @@ class Manager(Declarations):
         :param function: called with a copy of the object. Changes to the copy are not stored. To have the object
             reconciled, call `TaskContext.enqueue`
         :param cache: selects which objects of `kind` get a task
-        :raises DuplicateName: the kind already has a task with a function of this name
+        :raises DuplicateName: the kind already has a task whose function has the same name
         :raises ManagerStopped: the manager is stopping or has stopped
         """
         own = _own_watch(kind, (), cache)
@@ -418,7 +420,7 @@ class Manager(Declarations):
 
     @contextmanager
     def _adding(self, name: str, options: WorkerOptions) -> Iterator[WorkQueue[ObjectKey]]:
-        """Yield the queue for a new controller, which the ``with`` block must create. Then schedule it to run."""
+        """Yield the queue for a new controller. The ``with`` block creates the controller, which is then scheduled."""
         group = self._lifecycle.controller_group(options.get("needs_leadership", True))
         if group.stop.is_set():
             raise ManagerStopped(f"cannot add controller {name!r}: manager {self.name!r} is stopping")
@@ -482,7 +484,7 @@ class Manager(Declarations):
         :raises ManagerStopped: the manager is stopping or has stopped
         """
         group = self._lifecycle.leaders if needs_leadership else self._lifecycle.others
-        # Runnables do not declare which caches they read, so they wait for all.
+        # Runnables do not declare which caches they read, so they wait for all caches.
         group.add(WhenCurrent(runnable, self._lifecycle.required_informers) if needs_caches else runnable)
 
     @checked
@@ -571,8 +573,8 @@ class Manager(Declarations):
         :raises AddressUnavailable: the manager cannot listen on the `http` address
         :raises LeadershipLost: the lease was lost. The manager has not waited for the workers
         :raises ManagerStopped: the manager has been run before
-        :raises RunnableFailed: a runnable or lifespan raised. It is also raised if, after this replica was elected, no
-            controller could bring its caches up to date
+        :raises RunnableFailed: a runnable or lifespan raised. This error is also raised if this replica was elected,
+            but none of its controllers could bring its caches up to date
         :raises ShutdownTimeout: something was still running after `graceful_timeout`
         """
         self._lifecycle.run(stop)

@@ -1,8 +1,8 @@
 """Finds the operator's own CRDs among the variables of its module. These CRDs are installed before the operator starts.
 
 A module may also hold CRDs that a reconciler applies as children. If we installed such a CRD beforehand, the reconciler
-would reject the existing CRD because it is not the owner. In addition, uninstalling the operator would delete that
-CRD with all its objects.
+would reject it, because the reconciled object would not own it. In addition, uninstalling the operator would delete
+that CRD with all its objects.
 """
 
 from collections.abc import Mapping
@@ -15,7 +15,7 @@ from pysedna.controller.reconciler.reconciler import ObjectReconciler
 
 
 def own_crds(variables: Mapping[str, object], manager: Manager) -> list[Json]:
-    """Return the CRDs from the variables that hold a single CRD, or a list or tuple that contains only CRDs.
+    """Return the CRDs in `variables`. A variable counts if it holds one CRD, or a list or tuple of nothing but CRDs.
 
     If a reconciler of `manager` has CRDs as children, the result is limited to the CRDs of reconciled kinds and the
     CRDs in the variable named `CRD`.

@@ -1,4 +1,4 @@
-"""`Sharding`: limits the controllers of one replica to the buckets of keys that its `ShardElector` assigns to it.
+"""`Sharding`: makes the controllers of a replica reconcile only the keys that the `ShardElector` has assigned to it.
 
 A *bucket* is a shard of the keys: the hash of a key decides which bucket the key is in.
 
@@ -6,8 +6,8 @@ Gaining a bucket is like winning an election for the bucket's keys. The replica 
 and then queues the keys as it does at startup. Meanwhile it keeps reconciling its other keys.
 
 To give up a bucket, the replica starts no more reconciles for the bucket's keys and waits for the running ones. It also
-stops the tasks of those keys and forgets their objects. Only then may another replica take the bucket. The replica's
-lease on all its buckets expires at the same time, and this deadline is checked before each request.
+stops the tasks of those keys and forgets their objects. Only then may another replica take the bucket. A single lease
+deadline covers all buckets of the replica, and is checked before each request.
 
 The replica also publishes its `Ability` (how much of its work it can do) to the other replicas, so that it gets no
 buckets while it is starting, broken or stopping.
@@ -139,9 +139,9 @@ class Sharding:
     def _check_lead(self) -> None:
         """Raise if this replica should give up the leadership to a replica whose caches work better.
 
-        That is the case when another replica has reported a higher `Ability` for a whole lease duration. The runnables
-        of a leader cannot be started a second time, so this replica could never lead again. It therefore ends its
-        process, as a leader does in ordinary leader election.
+        The replica gives up when another replica has reported a higher `Ability` for a whole lease duration. The
+        runnables of a leader cannot be started a second time, so this replica could never lead again. It therefore ends
+        its process, as a leader does in ordinary leader election.
         """
         now = self._clock.now()
         if not self._has_gained_lead or self._is_leaving or self._ability >= self._elector.highest_ability:
@@ -152,7 +152,7 @@ class Sharding:
             )
 
     def _activate(self) -> None:
-        """Start work on newly assigned buckets of keys, once the caches show all that their previous holder wrote."""
+        """Start work on newly assigned buckets of keys, once the caches show the writes of the previous replica."""
         if self._confirmation is not None and self._confirmation.done():
             self._confirmation.result()
             confirmed, self._confirming, self._confirmation = frozenset(self._confirming), set(), None

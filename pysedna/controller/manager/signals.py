@@ -4,9 +4,9 @@ A Python signal handler runs between two instructions of the main thread, which 
 callback of `on_signals` must not acquire a lock. The manager passes `SimpleQueue.put`, which is safe as it is
 reentrant.
 
-The previous handlers are restored in a forked child. Otherwise the child would survive the SIGTERM with which
-`multiprocessing` ends its workers. The signals are blocked during the fork, because Python discards signals that reach
-the child before the child has started to run.
+A forked child gets the previous signal handlers back. Otherwise the child would ignore SIGTERM, and `multiprocessing`
+could not end its workers. The signals are blocked during the fork, because Python discards a signal that arrives before
+the child has started to run.
 """
 
 from __future__ import annotations

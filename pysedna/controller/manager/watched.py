@@ -49,7 +49,7 @@ class WatchedKinds:
         return Cache(kind_of(watch.kind), watch, self.informer(watch))
 
     def bind(self, watch: Watch, own: Watch) -> Watch:
-        """Return `watch` with a map of `every_object` or `named_by` replaced by a function that reads the right cache.
+        """Return `watch` with its placeholder map (`every_object` or `named_by`), if any, replaced by a real function.
 
         :param own: the watch of the kind that the controller reconciles
         """

@@ -81,9 +81,9 @@ def election_permits(lease: ObjectKey, *, sharded: bool) -> Iterator[Permit]:
 def controller_permits(
     own: Watch, watches: Sequence[Watch], owns: Sequence[Owns], resources: Resources
 ) -> Iterator[Permit]:
-    """Yield the verbs and kinds that a controller with these watches needs, apart from the writes of its reconcile."""
+    """Yield the permits that a controller needs for these watches. They do not cover the writes of its reconcile."""
     for watch in (own, *watches):
-        # `Context.get` needs "get" when a cache cannot answer. That verb reveals no more than "list" already does.
+        # `Context.get` needs the verb "get" when a cache cannot answer. This verb reveals no more than "list" does.
         yield for_selected(watch.kind, watch, ["list", "watch"] if watch.metadata_only else ["get", "list", "watch"])
     namespaced = resources[own.kind].namespaced
     yield for_selected(own.kind, own, ["get"])  # to read the object again after a conflict

@@ -1,8 +1,8 @@
 """The permissions that a controller needs in order to grant a role. No I/O.
 
 Kubernetes prevents privilege escalation. To write or bind a role, a user must hold all of the role's permissions, or
-have the verb ``escalate`` or ``bind`` on the role. Holding the role's permissions is less powerful than having these
-verbs, so this module asks for the verbs only where it has no other choice.
+have the verb ``escalate`` or ``bind`` on the role. These two verbs give more power than the role's own permissions do.
+So this module asks for the two verbs only where it has no other choice.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class RolePermit:
     def permissions(self, resources: Resources, default_namespaces: Sequence[str] | None) -> Iterator[Permission]:
         """Yield the needed permissions once for each namespace.
 
-        Even a permission on a cluster-scoped resource gets the namespace, as it does when a Role lists it.
+        The namespace is set even for a cluster-scoped resource, just as a Role may list such a resource.
         """
         namespaces = (default_namespaces or "") if self.namespace is None else self.namespace
         for namespace in [namespaces] if isinstance(namespaces, str) else namespaces:

@@ -1,9 +1,9 @@
 """`Manager.reconciler`: decodes an object, calls the user's function, and manages its status, children and finalizer.
 
-`object_events` decides which events cause a reconcile. `reconciler` then reads the object and creates three helpers
-that last for this one reconcile. An `OwnerHandle` holds the latest version of the object and sends all writes to the
-object. A `ChildSet` manages the children, and a `StatusSession` manages the status. `Reconciliation.run` uses them in
-these steps:
+The module `object_events` decides which events cause a reconcile. The module `reconciler` then reads the object and
+creates three helpers that last for this one reconcile. An `OwnerHandle` holds the latest version of the object and
+sends all writes to the object. A `ChildSet` manages the children, and a `StatusSession` manages the status.
+`Reconciliation.run` uses these helpers in the following steps:
 
 1. Store the status changes that the previous reconcile could not save.
 2. Add our finalizer if there is a `finalize` or `manages` function.
@@ -18,13 +18,13 @@ function has finished, we delete the children that cannot be left to the garbage
 An object for which `manages` returns False is ignored, unless it has our finalizer. The finalizer shows that the object
 was managed before and has now *opted out*. Such an object is finalized as if it had been deleted.
 
-A paused object goes through none of these steps. The module `paused` only reports the pause.
+An object with the annotation pysedna.io/paused skips all these steps. The module `paused` only reports the pause.
 
 Invariants:
 
 - The work queue gives a key to one worker at a time, and only that worker uses the object's `record.Record`.
 - The function may change its copy of the object, but only changes to the status are stored. They are merged with what
   other clients have written in the meantime, and are stored even if the function raises.
-- An unchanged status is not written. The event that our own status write causes is dropped, see `object_events`.
+- An unchanged status is not written. When we write the status, we drop the resulting event, see `object_events`.
 - Our finalizer is removed last. If a step fails or the process dies, `finalize` is called again.
 """

@@ -50,7 +50,7 @@ class PruneAfterwards:
 
 
 def with_delays(result: Result | None, children: ChildSet) -> Result | None:
-    """Return the function's `result`, or an earlier requeue if the library has postponed some work."""
+    """Return the function's `result`. If the library has postponed work that is due sooner, requeue for that time."""
     if not (delays := [*children.owner.delays, *children.failures.delays]):
         return result
     if result is not None and result.requeue_after is not None and result.requeue_after <= min(delays):

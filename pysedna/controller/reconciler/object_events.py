@@ -26,7 +26,7 @@ from pysedna.controller.reconciler.status_writer import status_of
 from workqueue import Clock, WorkQueue
 
 _log = logging.getLogger(__name__)
-_FIRST_DELAY, _LONGEST_DELAY = 1.0, 300.0  # seconds until we correct a Ready condition that another client overwrote
+_FIRST_DELAY, _LONGEST_DELAY = 1.0, 300.0  # seconds until we restore our Ready condition after another client's write
 _RESET_AFTER = 3600.0
 
 
@@ -52,7 +52,7 @@ class ObjectEvents:
         self._delays: TTLCache[ObjectKey, float] = TTLCache(math.inf, _RESET_AFTER, clock.now)
 
     def observe(self, event: Event) -> None:
-        """Remember the deletion policy that an event shows. The cache might no longer show it during the reconcile."""
+        """Remember the deletion policy that an event shows, because the cache may not show it when we reconcile."""
         obj = event.object
         if event.new is None:
             self.deletions.pop(obj.uid, None)
@@ -95,9 +95,10 @@ class ObjectEvents:
         return False
 
     def _correct_later(self, key: ObjectKey) -> None:
-        """Schedule a reconcile to correct a Ready condition that a delayed write, a person or another operator changed.
+        """Schedule a reconcile that restores our Ready condition.
 
-        Another operator would overwrite each of our corrections again, so the delay doubles every time.
+        A delayed write, a person or another operator has changed the condition. Another operator would overwrite each
+        of our corrections again, so the delay doubles every time.
         """
         delay = self._delays[key] = min(2 * self._delays.get(key, 0.0), _LONGEST_DELAY) or _FIRST_DELAY
         _log.debug("%s %s: queued because another client has replaced Ready, due in %g s", self._spec.name, key, delay)

@@ -1,4 +1,4 @@
-"""What a reconcile does for an object that is paused."""
+"""What a reconcile does for an object that has the annotation pysedna.io/paused."""
 
 from __future__ import annotations
 

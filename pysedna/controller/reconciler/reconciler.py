@@ -40,14 +40,14 @@ from pysedna.controller.reconciler.verdicts import Verdicts
 from workqueue import Clock, WorkQueue
 
 _log = logging.getLogger(__name__)
-# How long a request that timed out may still take effect. The server gives up after 60 seconds.
+# For this long, we expect that a timed-out request may still take effect. The server gives up after 60 seconds.
 _LATE_SECONDS = 300.0
 _PAUSED = "paused"  # the only value in the index of the paused objects
 _LOADING = Result(requeue_after=0.1)
 
 
 class ObjectReconciler:
-    """Runs the functions of `spec` for the objects that `own` selects.
+    """Runs the user's functions in `spec` for the objects that the watch `own` selects.
 
     The attribute `watches` lists the watches that the reconciler's controller needs. The first watch is `own`, with the
     predicate and the observer of `ObjectEvents`. It is followed by one watch for each kind in `owns`.
@@ -90,9 +90,9 @@ class ObjectReconciler:
         self.watches = [replace(own, predicates=[events.should_reconcile], observers=[events.observe]), *kinds.watches]
         self._queue, self._clock = queue, clock
         self._lock = threading.Lock()
-        # Owners that we have finalized, but for which a child may still appear, because a create request that timed out
-        # can still take effect. If that child has no owner reference, the garbage collector will not delete it, so we
-        # have to. If the owner has opted out of being managed, we also have to delete a child that has a reference.
+        # The owners that we have recently finalized. A child may still appear for them, because a create request can
+        # take effect after it has timed out. If that child has no owner reference, the garbage collector ignores it, so
+        # we must delete it. If the owner has opted out of being managed, we must delete even a child with a reference.
         self._awaiting: TTLCache[ObjectKey, Object] = TTLCache(math.inf, _LATE_SECONDS, clock.now)
 
     def count_paused(self, is_ours: KeyFilter) -> int:
@@ -159,7 +159,7 @@ class ObjectReconciler:
     def prepare_preview(
         self, key: ObjectKey, attempt: Attempt, *, with_status: Json | None = None
     ) -> tuple[Reconciliation, ChildSet] | None:
-        """Return a `Reconciliation` without state from earlier reconciles, and its `ChildSet`.
+        """Return a new `Reconciliation` and its `ChildSet`. Neither has any state from earlier reconciles.
 
         Returns None if the object is gone.
 

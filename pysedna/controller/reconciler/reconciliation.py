@@ -53,7 +53,7 @@ class Reconciliation:
         return dict(with_changes(status_of(self._owner.obj), change.old, change.new))
 
     def _add_finalizer(self) -> None:
-        """Add our finalizer if there is something to finalize. The same write removes any `former_finalizers`."""
+        """Add our finalizer if the reconciler needs it. The same write removes the names in `former_finalizers`."""
         obj, former = self._owner.obj, self._spec.former_finalizers
         is_missing = self._spec.needs_finalizer and self._owner.engine.finalizer not in obj.finalizers
         if is_missing or any(name in obj.finalizers for name in former):
@@ -92,9 +92,9 @@ class Reconciliation:
             return status.ALL_READY
         if not self._spec.owns:
             return None  # the reconciler owns no kinds, so the function has no children left to apply
-        # The function returned before applying all children. observedGeneration still advances, and tools such as
-        # kstatus would read an old Ready=True as success for the new spec. So give Ready the reason NotApplied, unless
-        # the function maintains its own Ready condition, or an earlier failure is still unresolved.
+        # The function returned before applying all children. observedGeneration still advances, so tools such as
+        # kstatus would read an old Ready=True as success for the new spec. So set the reason of Ready to NotApplied,
+        # unless the function maintains its own Ready condition, or an earlier failure is still unresolved.
         baseline = self._session.baseline
         if status.has_current_ready_of_function(baseline.stored, baseline.seen.generation):
             return None
@@ -102,7 +102,7 @@ class Reconciliation:
         return last if last is not None and last.is_lasting else status.NOT_APPLIED
 
     def _cause(self, child: ChildId, state: Readiness, last: causes.Stall | None) -> str:
-        """Return text for the Ready message that explains, based on a child's pods, why the child is not ready."""
+        """Return text for the Ready message that explains why a child is not ready, as far as its pods show."""
         outcome, verdict = self._children.outcomes[child], self._record.verdict
         if outcome.stored is None or outcome.waiting or outcome.error or not self._session.shared.finds_causes:
             return ""

@@ -26,7 +26,7 @@ class Record(Memory):
         self.unsaved: Change | None = None
         """The function's changes to the status, if a temporary error kept the server from storing them."""
         self.left: Sequence[ChildId] = ()
-        """The children that are no longer desired but were not deleted, and that we have already warned about."""
+        """The children about which we have already warned that they are no longer desired but were not deleted."""
         self.pause: Verdict | None = self.verdict
         """If this value has the reason Paused, we have already recorded the Kubernetes event that reports the pause."""
         self.status_error: type[Exception] | None = None

@@ -83,7 +83,7 @@ class ReconcilerSpec:
         return self.finalize is not None or self.manages is not None
 
     def is_managed(self, obj: Object) -> bool:
-        """Return the result of `manages` for `obj`, or True without that option. Raises whatever `manages` raises."""
+        """Return `manages(obj)`, or True if the option `manages` is not set. Exceptions from `manages` propagate."""
         result = self.manages is None or self.manages(obj)
         # Require a real bool. If `manages` lacks a `return`, its None would count as False and prune the children of
         # all objects. If `manages` is async, its coroutine would count as True.
@@ -98,7 +98,7 @@ class ReconcilerSpec:
             return False
 
     def is_finalizing(self, obj: Object) -> bool:
-        """Return whether `obj` waits for our cleanup, because it is being deleted or `manages` now rejects it."""
+        """Return whether `obj` needs our cleanup, because it is being deleted or `manages` now returns False for it."""
         if not (finalizers := obj.finalizers):
             return False
         is_deleted = obj.deletion_timestamp is not None
@@ -110,7 +110,7 @@ class ReconcilerSpec:
         return is_deleted and not self.finalizers.isdisjoint(finalizers) and self.is_managed(obj)
 
     def permits(self, options: CacheOptions, resources: Resources) -> Iterator[Permit]:
-        """Yield the RBAC permissions that the library's own requests need. `options` select the reconciled objects."""
+        """Yield the RBAC permissions that the library itself needs. `options` selects the objects to reconcile."""
         if is_custom(self.kind) and has_status(self.kind):
             yield for_selected(self.kind, options, ["patch"], "status" if resources.has_status(self.kind) else "")
         if (
@@ -131,7 +131,7 @@ class ReconcilerSpec:
                 yield Permit(kind, verbs, child.namespaces, subresource)
 
     def _is_noted(self, child: Owns, resources: Resources) -> bool:
-        """Return whether a child of this kind may make us add a finalizer or a list of completed Jobs to its owner."""
+        """Return whether the owner may need our finalizer, or a list of completed Jobs, for a child of this kind."""
         outside = child.namespaces is not None or not resources[child.kind].namespaced
         kind = kind_of(child.kind)
         return (kind.group, kind.kind) in (CRD, ("batch", "Job")) or (outside and resources[self.kind].namespaced)

@@ -22,8 +22,8 @@ _FINALIZING, _NOT_APPLIED, _PAUSED = "Finalizing", "NotApplied", "Paused"
 # The worst reason comes first.
 _REASONS = (_PAUSED, *_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _FINALIZING, _NOT_APPLIED, _CHILDREN_READY)
 CONDITIONS, GENERATION, CONDITION_GENERATION = "conditions", "observedGeneration", "conditions.observedGeneration"
-# A pseudo field that stands for the library's three conditions: Ready, ChildrenLeft and ChildrenPaused. With CONDITIONS
-# but without VERDICTS, the library only sets lastTransitionTime in the conditions that the user's function has set.
+# VERDICTS is a pseudo field that stands for the library's conditions Ready, ChildrenLeft and ChildrenPaused. If a kind
+# supports CONDITIONS but not VERDICTS, the library only adds lastTransitionTime to the conditions that the user sets.
 VERDICTS = "its own conditions"
 REPORTED_FIELDS = frozenset({CONDITIONS, GENERATION, CONDITION_GENERATION, VERDICTS})
 MESSAGE_LIMIT = 1024
@@ -42,7 +42,7 @@ class Verdict(NamedTuple):
 
     @property
     def is_lasting(self) -> bool:
-        """Whether the reason is a failure that stays in the condition until a later reconcile applies the children."""
+        """Whether this is a lasting failure, which stays in the condition until a reconcile applies the children."""
         return self.reason in (RECONCILE_FAILED, _CHILD_FAILED)
 
 
@@ -77,7 +77,7 @@ def not_ready(child: ChildId, state: Readiness) -> Verdict:
 
 
 def worst(verdicts: Iterable[Verdict]) -> Verdict | None:
-    """Return the verdict with the most severe reason, to report in a Ready condition that reconcilers share."""
+    """Return the verdict with the most severe reason. Used if several reconcilers share one Ready condition."""
     return min(verdicts, key=lambda verdict: (_REASONS.index(verdict.reason), verdict.message), default=None)
 
 
@@ -110,8 +110,8 @@ def with_report(
         return result
     stamp = {GENERATION: generation} if CONDITION_GENERATION in fields else {}
     is_history = len({condition["type"] for condition in conditions}) < len(conditions)
-    # If we cannot maintain our conditions in this object, remove the conditions that we wrote earlier. Otherwise they
-    # would stay forever.
+    # If we cannot keep our conditions up to date in this object, remove the conditions that we wrote earlier. Otherwise
+    # they would stay forever.
     if report is not None and (is_history or VERDICTS not in fields):
         conditions = [each for each in conditions if not (each["type"] == READY and is_ours(each))]
         conditions, report = _with_children(conditions, Report(report.reconciler, left=(), paused=())), None
@@ -142,7 +142,7 @@ def verdict_of(status: Json) -> Verdict | None:
 
 
 def has_current_ready_of_function(status: Json, generation: int) -> bool:
-    """Return whether the status has a Ready condition that the user's function set, and that is still valid.
+    """Return whether the user's function has set the Ready condition in `status`, and that condition is still valid.
 
     The condition is still valid if its status is not True, or if it was set for this generation.
     """

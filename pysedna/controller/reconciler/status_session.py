@@ -121,7 +121,7 @@ class StatusSession:
             combined = self.shared.verdicts.combine(owner.obj, spec.name, verdict)
             has_failed = verdict is not None and verdict.is_failure
             sets_ready = not has_failed and combined is not None and self.function_sets_ready()
-            # Finalizing may have failed because a cache of children cannot be read. Looking up the paused children
+            # The cleanup may have failed because a cache of children cannot be read. Looking up the paused children
             # would then fail in the same way, so skip the lookup.
             paused = None if has_failed and owner.latest.is_deleted else self._children.paused()
             return Report(spec.name, None if sets_ready else combined, left, paused)
@@ -141,7 +141,7 @@ class StatusSession:
         self._store(self.change(), lambda: report, self._attempt.client)
 
     def write_without_report(self) -> None:
-        """Store the function's status changes, if any, without the library's conditions. For unfinished reconciles."""
+        """Store only the function's status changes, if any, because the reconcile has not finished."""
         if self.is_changed():
             self._store(self.change(), None, self._attempt.client_for(_STATUS_SECONDS))
 

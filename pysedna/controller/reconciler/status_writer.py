@@ -76,7 +76,7 @@ def is_temporary(error: Exception) -> bool:
 
 
 class ReportedFields:
-    """The status fields that the library writes for one reconciler, out of `status.REPORTED_FIELDS`.
+    """The members of `status.REPORTED_FIELDS` that the library writes to the status for one reconciler.
 
     A field is removed from `names` once the kind's schema turns out to reject it.
     """
@@ -93,7 +93,7 @@ class ReportedFields:
             _log.warning(message, self._reconciler, " or ".join(fields), reason)
 
     def drop_pruned(self, desired: Json, written: Object) -> None:
-        """Stop writing the fields of `desired` that the server has silently dropped, because the CRD lacks them.
+        """Stop writing each field of `desired` that the CRD lacks, and that the server has therefore silently dropped.
 
         Otherwise the status would always look changed, and every reconcile would write it.
         """
@@ -193,7 +193,7 @@ class StatusWriter:
                     raise
 
     def _withdraw_unrecognizable(self) -> None:
-        """Remove our Ready condition if the server has pruned its reason, because the CRD lacks that field.
+        """Remove our Ready condition if the CRD lacks the field `reason`, so that the server has pruned our reason.
 
         We recognize our own Ready condition by its reason. Without the reason, we could never update it again.
         """
@@ -219,7 +219,7 @@ def _with_report(
     *,
     has_subresource: bool,
 ) -> Json:
-    """Return the status `changed` with the library's conditions (`report`) and observedGeneration added.
+    """Return a status that consists of `changed`, the library's conditions (`report`) and observedGeneration.
 
     `seen` is the version of the object that the function received, and `current` is the latest version.
     """

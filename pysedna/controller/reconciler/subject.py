@@ -16,7 +16,7 @@ from pysedna.controller.reconciler.status import READY
 
 
 class UndecodableObject(TerminalError):
-    """An object does not match the class of its kind."""
+    """An object cannot be decoded into the model class of its kind."""
 
 
 def is_custom(kind: Kind) -> bool:
@@ -87,8 +87,8 @@ def _decode(obj: Object, kind: Kind) -> Any:
             return from_object(obj, kind)
         data = obj.to_dict()
     except MalformedObjectError as error:
-        # Remove the object's repr from the message, because the repr contains the resourceVersion. The message is
-        # stored in the status, so with the resourceVersion in it, each status write would change the message again.
+        # Remove the object's repr from the message, because the repr contains the resourceVersion. We store the message
+        # in the status. If it contained the resourceVersion, each status write would change the message again.
         raise UndecodableObject(str(error).replace(repr(obj), f"cannot decode {obj.key}")) from None
     return data | {"status": data.get("status") or {}}
 
@@ -101,7 +101,7 @@ def _ready(model: object) -> object:
 def _status(model: Any) -> Json:
     part = model.get("status") if isinstance(model, dict) else getattr(model, "status", None)
     if isinstance(part, Status | dict) and isinstance(model, CustomResource | dict):
-        return to_json(part)  # saves converting the spec, which may be large
+        return to_json(part)  # this avoids converting the spec, which may be large
     return to_json(model).get("status") or {}
 
 

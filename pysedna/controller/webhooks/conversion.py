@@ -82,7 +82,7 @@ def with_conversion_webhook(
 
 
 def check_conversions(definitions: Iterable[Mapping[str, Any]], conversions: Sequence[Conversion]) -> None:
-    """Raise ValueError if a CRD version lacks a conversion that it needs, or a conversion's version is in no CRD."""
+    """Raise ValueError if a CRD version lacks a required conversion, or if a conversion uses an undefined version."""
     by_name = {_defined_name(definition): definition for definition in definitions}
     for conversion in conversions:
         if _name(conversion.hub) not in by_name:
@@ -165,7 +165,7 @@ def _restore_nulls(data: Any, with_nulls: Any, schema: Json) -> None:
 
 
 def _call(function: Callable[[Any], Any], obj: Json, source: type, target: type) -> Json:
-    """Convert an object with the user's function, and add the metadata and status that the function may leave out."""
+    """Convert an object with the user's function. Carry over the metadata and, where possible, the status."""
     try:
         argument: object = from_object(obj, source)
     except MalformedObjectError:

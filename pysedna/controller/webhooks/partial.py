@@ -1,8 +1,8 @@
 """Converts partial objects, which lack required fields and so cannot be passed to a conversion function. No I/O.
 
-The API server sends a partial object when a client switches to another version in a server-side apply. To find out
-which fields to delete, the server removes the fields that the client applied before, and sends the rest of the object
-to the conversion webhook (see ``Updater.prune`` in structured-merge-diff).
+The API server sends a partial object when a client switches to another API version in a server-side apply. The server
+has to find out which fields to delete. To do so, it removes the client's previously applied fields, and sends the rest
+of the object to the conversion webhook (see ``Updater.prune`` in structured-merge-diff).
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def _lacks_required(value: Any, schema: Json) -> bool:
 
 
 def _common(fields: Json, source: Json, target: Json, path: str, lost: list[str]) -> Json:
-    """Return the fields that mean the same in both schemas. Add the path of every other field that is set to `lost`."""
+    """Return the fields that mean the same in both schemas. If another field has a value, append its path to `lost`."""
     result = {}
     for name, value in fields.items():
         old, new = _field(source, name), _field(target, name)

@@ -40,7 +40,7 @@ class AdmissionRequest(Generic[T]):
     """The stored object during an UPDATE, otherwise None.
 
     If the stored object does not match its model class, `old` is None as well. The update is then checked like a new
-    object, so that it can still repair the stored one.
+    object, so that an update can still repair the stored object.
     """
     namespace: str = ""
     """The namespace of the object; empty for a cluster-scoped kind."""

@@ -36,9 +36,9 @@ Int64: TypeAlias = Annotated[int, Meta(ge=0, extra_json_schema={"format": "int64
 ConditionStatus: TypeAlias = Literal["True", "False", "Unknown"]
 OpenObject: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=_OPEN)]
 
-# Only the API server checks that a list with this annotation is not empty; the decoder does not. An object with an
-# empty list may have been stored under a more lenient CRD, such as Sedna's own. That object can still be decoded, so
-# its controller can report the problem in a condition.
+# The API server checks that a list with this annotation is not empty, but the decoder does not. An object with an empty
+# list may have been stored under a more lenient CRD, such as Sedna's own. The decoder must accept such an object, so
+# that the object's controller can report the problem in a condition.
 NOT_EMPTY = Meta(extra_json_schema={"minItems": 1})
 
 PodTemplate: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=pod_template.SCHEMA)]
@@ -97,7 +97,7 @@ class ReferenceCondition(Condition, frozen=True, kw_only=True):
 
 
 class DisconnectedNode(Base, frozen=True, kw_only=True):
-    """A node that the object needs, and whose local controller is not connected to the manager."""
+    """A node that a job or Dataset needs, but whose local controller is not connected to the manager."""
 
     name: str
     since: Time

@@ -115,6 +115,6 @@ def _definition(kind: str, type_: type[CustomResource]) -> dict[str, Any]:
         columns=_COLUMNS.get(kind, _SERVICE if kind.endswith("Service") else _JOB),
         wide_columns=_WIDE_COLUMNS.get(kind, {"Message": ".status.message"}),
     )
-    # Remove the default status. As with Sedna's own CRDs, an object has no status until a manager writes one.
+    # Remove the default value of `status`. As with Sedna's own CRDs, an object has no status until a manager writes it.
     definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"].pop("default", None)
     return definition

@@ -1,4 +1,4 @@
-"""The IncrementalLearningJob resource: trains, evaluates and deploys a model again whenever there is new data."""
+"""The IncrementalLearningJob resource: retrains, evaluates and deploys a model whenever there is new data."""
 
 from __future__ import annotations
 

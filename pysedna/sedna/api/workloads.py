@@ -12,7 +12,7 @@ from msgspec import Meta
 
 from pysedna.sedna.api.common import Base, Condition, Count, Int64, OpenObject, Time, Url, Worker
 
-# The maximum number of pods per job. There is a limit because every reconcile names and compares each pod separately.
+# The maximum number of pods per job. The limit exists because the cost of a reconcile grows with the number of pods.
 MOST_PODS = 1000
 
 Phase: TypeAlias = Literal["Pending", "Running", "Succeeded", "Failed"]

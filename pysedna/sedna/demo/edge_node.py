@@ -36,7 +36,7 @@ class EdgeNode:
 
     @contextlib.contextmanager
     def offline(self) -> Iterator[None]:
-        """Keep the node without a connection during the `with` block."""
+        """Keep the node disconnected from the manager during the `with` block."""
         controller = self._connected_controller()
         with self._as_failed_step(f"{controller.node} to lose its connection"), controller.offline():
             yield

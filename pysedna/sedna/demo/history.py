@@ -50,7 +50,7 @@ class History:
             self._check_duplicates(obj, seconds)
 
     def replace(self, kind: str, listed: list[Object], seconds: float) -> None:
-        """Take a complete list of one kind, and add the events that turn the known state into the listed state."""
+        """Add the events that turn the known objects of `kind` into `listed`, the complete result of a list request."""
         present = {obj.key for obj in listed}
         for obj in self.live(kind):
             if obj.key not in present:
@@ -82,7 +82,7 @@ class History:
         return list(self._live.values())
 
     def includes(self, kind: str, listed: Sequence[Object], version: str) -> bool:
-        """Return whether the history has caught up with a list response.
+        """Return whether the history is at least as recent as the response to a list request.
 
         :param listed: the objects of `kind` in the response
         :param version: the resourceVersion of the response
@@ -133,7 +133,8 @@ def worker_place(pod: Object) -> Hashable | None:
     job = next((uid for kind in JOB_KINDS if (uid := pod.labels.get(f"{kind}.sedna.io/uid"))), None)
     if job is None:
         return None
-    # Include the revision, because the pod of a new template or Deployment may start while the old pod is terminating.
+    # Include the revision, because after a change of the template or the Deployment, the new pod is allowed to start
+    # while the old pod is still terminating.
     owner = pod.controller if _is_replica(pod) else None
     revision = None if owner is None else (owner.uid, pod.labels.get("pod-template-hash"))
     return job, environment(pod).get("WORKER_NAME"), revision

@@ -33,7 +33,7 @@ QUESTIONS = 1800
 
 
 def prepare(directory: Path) -> Sites:
-    """Put the example data on the nodes of the cluster whose files are in `directory`. Raises StepFailed."""
+    """Copy the example data to the cluster's nodes, which keep their files in `directory`. Raises StepFailed."""
     *alone, small = _accuracies(_run(FEDERATED / "prepare.py", str(directory)))
     return Sites(directory, alone, small)
 
@@ -94,8 +94,8 @@ def _apply(story: Story, file: Path, change: Callable[[dict[str, Any]], None] = 
 def _hold_back_last_trainer(manifest: dict[str, Any]) -> None:
     """Keep the last trainer from starting, by making it depend on a ConfigMap that does not exist yet.
 
-    Each round waits for all trainers. So the training cannot end before the demo has deleted another trainer and seen
-    it replaced.
+    Each round waits for all trainers. So the training cannot end until the demo has deleted another trainer and has
+    seen that trainer's replacement.
     """
     if manifest["kind"] == "FederatedLearningJob":
         pod = manifest["spec"]["trainingWorkers"][-1]["template"]["spec"]
@@ -146,7 +146,7 @@ def _ready_pod(seen: History, type: str) -> Object | None:
 
 
 def _counters(seen: History) -> dict[str, int] | None:
-    """Return the counters in the service's status, or None until they include all test requests."""
+    """Return the counters in the service's status, or None if they do not include all test requests yet."""
     metrics = seen.status("JointInferenceService", SERVICE).get("metrics", ())
     counters = {metric["key"]: int(metric["value"]) for metric in metrics if metric["key"].endswith("Number")}
     return counters if counters.get("inferenceNumber") == QUESTIONS else None

@@ -90,7 +90,7 @@ def dataset_name(index: int) -> str:
 
 
 def environment(pod: Mapping[str, Any]) -> dict[str, str]:
-    """Return the environment variables with literal values of a pod's first container."""
+    """Return the environment variables of a pod's first container. Only variables with a literal value are included."""
     entries = pod["spec"]["containers"][0].get("env", ())
     return {entry["name"]: entry["value"] for entry in entries if "value" in entry}
 

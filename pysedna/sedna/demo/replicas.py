@@ -14,8 +14,8 @@ from pysedna.testing.control_plane.process import Server
 
 LEASE = "pysedna-manager"
 NAMES = ("manager-a", "manager-b")
-# These durations are short, so that another replica takes over within seconds. They have about the same ratios to each
-# other as the manager's default durations.
+# These leader election durations are short, so that another replica takes over within seconds. Their ratios to each
+# other are about the same as in the manager's defaults.
 LEASE_DURATION, RENEW_DEADLINE, RETRY_PERIOD = 5.0, 3.5, 0.7
 STOP_SECONDS = 5.0
 RESTART_SECONDS = 1.0

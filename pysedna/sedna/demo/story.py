@@ -201,8 +201,8 @@ def specs_are_edited(story: Story) -> str:
 def edge_node_is_cut_off(story: Story) -> str:
     """Disconnect the node of a trainer, and reconnect it.
 
-    Check that the node receives the changes that it missed. Also check that a report which the node made while it was
-    offline reaches the job's status.
+    Check that the node receives the changes that it missed. The node also makes a report while it is offline. Check
+    that this report reaches the job's status.
     """
     node = _wait_for_worker(story, "train-0")["spec"]["nodeName"]
     job, new = _edge_key(story, "federatedlearningjob", JOB), _edge_key(story, "dataset", NEW_DATASET)
@@ -229,8 +229,8 @@ def edge_node_is_cut_off(story: Story) -> str:
 def manager_dies(story: Story) -> str:
     """Kill the active manager, and immediately delete a trainer.
 
-    Check that the other manager takes over and replaces only the trainer's pod. Also check that a report is not lost if
-    the edge node makes the report while no manager is active.
+    Check that the other manager takes over and replaces only the trainer's pod. The edge node makes a report while no
+    manager is active. Check that this report is not lost.
     """
     mark = story.recorder.query(History.mark)
     victim = _wait_for_worker(story, "train-1")
@@ -258,7 +258,7 @@ def manager_dies(story: Story) -> str:
 def children_are_collected(story: Story) -> str:
     """Delete the jobs and services.
 
-    Check that their children and nothing else are deleted, and that the edge node drops the job.
+    Check that their children are deleted, that nothing else is deleted, and that the edge node drops the job.
     """
     children = story.recorder.query(_children)
     inputs = _inputs(story)
@@ -393,8 +393,8 @@ def _delete_twice(story: Story, name: str) -> tuple[set[str], float]:
     began = story.recorder.seconds()
     hit = _delete_pod(story, name)
     try:
-        # Wait only briefly, so that both deletes happen within a second. The second delete removes whichever pod has
-        # the name by then.
+        # Wait only briefly for the replacement pod, so that both deletes happen within a second. If there is no
+        # replacement by then, the second delete goes to the old pod again.
         story.recorder.wait_for("a replacement", lambda seen: old is None or _replaced(seen, old), 0.7)
     except StepFailed:
         story.note("no replacement within 0.7 s: deleting the same pod again")

@@ -54,7 +54,7 @@ class EdgeSink(Protocol):
         """
 
     def withheld(self, owner: Key) -> str | None:
-        """Return why an owner's objects cannot be sent to a node, or None if nothing holds them back. Thread-safe.
+        """Return why the objects of a job or Dataset cannot be sent to a node, or None if they can. Thread-safe.
 
         Each node has a ledger, which is a ConfigMap that records the objects sent to the node. Objects are held back
         when the ledger is full or cannot be written. They remain desired, and are sent once the problem is resolved.
@@ -128,9 +128,9 @@ class Claims(EdgeSink):
         """Load the previous leader's record of what it sent to the nodes. Call this before the first node connects.
 
         :param ledger: for each node, the objects that may exist on the node, each with its `EdgeObject.identity`.
-        :param existing: the objects in `ledger` that still exist in the cluster. Such a job or Dataset is not deleted
-            from its nodes before its controller has called `claim` for it. A Model can be shared by several jobs, so it
-            is not deleted before `claim` has been called for all jobs and Datasets in `existing`.
+        :param existing: the objects in `ledger` that still exist in the cluster. A job or Dataset in `existing` stays
+            on its nodes at least until its controller has called `claim` for it. Several jobs can share a Model, so a
+            Model stays at least until `claim` has been called for all jobs and Datasets in `existing`.
         """
         with self._lock:
             present, claimants = set(existing), self._claimants or set()
@@ -178,7 +178,7 @@ class Claims(EdgeSink):
         self.wake(node)
 
     def unchecked_since(self, node: str) -> float | None:
-        """Return since when new storage credentials have been held back until the node is authenticated again.
+        """Return the time at which new storage credentials began to wait for the node's next authentication check.
 
         The result is a value of `time.monotonic()`, or None if no credentials are waiting. See `on_checked`.
 
@@ -238,8 +238,8 @@ class Claims(EdgeSink):
 
         :param node: the name of the Node.
         :param key: the object that the report is about.
-        :param needs: how much in-memory state the local controller must have for the object (see `Memory`). If it might
-            have less, the report is not accepted.
+        :param needs: how much in-memory state the local controller must have for the object (see `Memory`). If the
+            local controller might have less state than this, the report is not accepted.
         """
         with self._lock:
             state = self._node(node)
@@ -264,7 +264,7 @@ class Claims(EdgeSink):
             return {name: NodeStatus(node.connected, node.outstanding) for name, node in self._nodes.items()}
 
     def unreachable(self) -> dict[Key, set[str]]:
-        """Return, for each job or Dataset, the nodes on which it needs objects but which are disconnected."""
+        """Return the disconnected nodes of each job or Dataset. Only nodes on which it needs objects are included."""
         found: dict[Key, set[str]] = {}
         with self._lock:
             for (node, _), claims in self._claims.items():
@@ -293,10 +293,10 @@ class Claims(EdgeSink):
         return True
 
     def _note(self, owner: Key) -> set[str]:
-        """Note that `owner` has called `claim`, and return the nodes on which objects were released as a result.
+        """Note that `owner` has called `claim`, and return the nodes on which objects can now be deleted.
 
-        Objects that the previous leader sent are protected from deletion until their owners have called `claim`.
-        Releasing an object ends this protection.
+        An object that the previous leader sent to a node is protected from deletion until its owners (the jobs or
+        Datasets that may need the object) have called `claim`.
         """
         if self._claimants is not None:
             self._claimants.add(owner)

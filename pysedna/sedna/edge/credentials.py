@@ -40,11 +40,11 @@ def credential_of(obj: Object, client: Client) -> dict[str, str] | None:
 def claim_with_credentials(
     sink: EdgeSink, obj: Object, wanted: Callable[[], Mapping[str, Iterable[EdgeObject]]], recorder: EventRecorder
 ) -> str | None:
-    """Tell `sink` that the job or Dataset `obj` needs the objects that `wanted` returns on the edge nodes.
+    """Tell `sink` which objects the job or Dataset `obj` needs on the edge nodes. `wanted` returns these objects.
 
-    If the storage credentials are missing, invalid or cannot be sent securely, withdraw all objects that `obj` needed,
-    record an event, and return the event's message. Otherwise return the result of `EdgeSink.withheld`. If the manager
-    is not allowed to read Secrets, record an event and raise ForbiddenError.
+    The storage credentials may be missing or invalid, or it may be impossible to send them securely. In these cases,
+    withdraw all objects that `obj` needed, record an event, and return the event's message. Otherwise return the result
+    of `EdgeSink.withheld`. If the manager is not allowed to read Secrets, record an event and raise ForbiddenError.
     """
     owner = Key.of(obj)
     try:

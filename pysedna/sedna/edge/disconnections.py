@@ -3,8 +3,8 @@
 Only the leader knows which nodes are connected. The status field makes that information visible to every user who is
 allowed to read the job or Dataset.
 
-An object also cannot be sent to a node while the node's ledger (the ConfigMap that records what was sent) is full or
-cannot be written. This module records an event for each object that is held back for that reason.
+A node's ledger is the ConfigMap that records which objects were sent to the node. While the ledger is full or cannot be
+written, objects are held back from the node. This module also records an event for each such object.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from pysedna.sedna.edge.rates import LimitedLog, Rate
 
 _log = logging.getLogger(__name__)
 
-# Seconds that a node must be disconnected before it is listed. This gives it time to reconnect to a new leader.
+# Seconds that a node must be disconnected before the status lists it. The node needs time to reconnect to a new leader.
 GRACE = 30.0
 INTERVAL = 2.0  # seconds between two checks of which nodes are connected
 TIMEOUT = 5.0  # timeout of a status write, in seconds
@@ -32,7 +32,7 @@ REMINDER = 1800.0  # seconds until an event is recorded again; the API server ke
 
 
 def disconnected_nodes(obj: Object) -> dict[str, str]:
-    """Return the nodes in an object's `status.disconnectedNodes`, each with the time it was first seen disconnected."""
+    """Map each node in an object's `status.disconnectedNodes` to the time at which its disconnection was noticed."""
     return {node["name"]: node["since"] for node in (obj.get("status") or {}).get("disconnectedNodes") or ()}
 
 

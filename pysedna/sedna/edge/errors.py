@@ -6,7 +6,7 @@ EdgeError
 ├── ListenError         the server cannot listen on its address
 ├── BadFrame            a peer sent something that is not a frame of the protocol
 ├── BadReport           a report is malformed, or contains a path or URL that its job does not allow
-├── Rejected             a client failed to authenticate as the node whose name it sent
+├── Rejected            a client sent the name of a node, but could not prove that it is that node
 ├── CannotCheck         the authentication of a client could not be completed
 └── RateLimited         a client exceeded a rate limit and has to connect again later
 """
@@ -21,10 +21,10 @@ class EdgeError(Exception):
 
 
 class InsecureConnection(EdgeError):
-    """An object to be sent to a node contains credentials, but the connections are not encrypted or not authenticated.
+    """An object for a node contains credentials, but the connections to the nodes are unencrypted or unauthenticated.
 
-    `EdgeSink.claim` raises this error. The objects that were passed to the previous call for the same job or Dataset
-    remain desired.
+    `EdgeSink.claim` raises this error. The failed call changes nothing, so the job or Dataset keeps the desired objects
+    from its previous call to `claim`.
     """
 
 
@@ -45,7 +45,7 @@ class BadReport(EdgeError):
 
 
 class Rejected(EdgeError):
-    """A client failed to authenticate as the node whose name it sent."""
+    """A client sent the name of a node, but could not prove that it is that node."""
 
 
 class CannotCheck(EdgeError):

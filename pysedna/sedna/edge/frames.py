@@ -98,8 +98,8 @@ def _parse_object(text: str | bytes, what: str) -> dict[str, Any]:
 def worker_report(body: bytes) -> Report:
     """Convert a worker's HTTP report into the report that a local controller would send about the worker's job.
 
-    For federated learning workers, Sedna's library sends "default" as the owner's kind, so the job is derived from the
-    worker's name instead. Raises BadFrame if the report is malformed.
+    A federated learning worker that uses Sedna's library reports "default" as the kind of its job. In that case, the
+    job is derived from the worker's name instead. Raises BadFrame if the report is malformed.
     """
     message = _parse_object(body, "the report")
     kind, name = message.get("ownerKind"), message.get("ownerName")

@@ -18,8 +18,8 @@ from pysedna.sedna.edge.errors import RateLimited, Rejected
 from pysedna.sedna.edge.identity import REVIEW_CACHE, Credentials, Identity, ServiceAccountTokens
 from pysedna.sedna.edge.rates import Rate
 
-# The maximum number of concurrent checks, each of which uses a thread. New clients and connected clients each have
-# their own limit of this size.
+# The maximum number of concurrent authentication checks, each of which uses a thread. The limit applies separately to
+# new clients and to connected clients.
 CHECKS = 4
 
 
@@ -53,7 +53,7 @@ class Gate:
                 raise RateLimited("too many tokens were rejected")
             try:
                 checked = await self._check(credentials)
-            # This includes cancellation: if the client hangs up, the request to the API server was still made.
+            # A cancelled check also counts as failed. Even if the client hangs up, the API server has got a request.
             except BaseException:
                 if self._reviews and not is_known:
                     self._failures_by_address.spend(address, now)
@@ -78,7 +78,8 @@ class Gate:
             await asyncio.to_thread(self._identity.check, credentials)
         except Rejected:
             if self._passed.get(credentials.node) == _hash(credentials):
-                # Forget the revoked token, so that its holder cannot use up the node's connection rate limit.
+                # Forget the revoked token. Otherwise a client with that token could exhaust the rate limit for the
+                # node's connections.
                 del self._passed[credentials.node]
             raise
         return started - self.lag

@@ -1,4 +1,4 @@
-"""Authenticates a client as the local controller of the node whose name it sends.
+"""Verifies that a client really is the local controller of the node that it claims to be.
 
 A local controller sends the value of its environment variable NODENAME in the `Node-Name` header, and uses the variable
 for nothing else. So NODENAME can also carry a token, as in "edge1 TOKEN". A local controller cannot use TLS itself, but
@@ -29,7 +29,7 @@ T = TypeVar("T")
 
 REVIEW_CACHE = 10.0  # seconds for which kube-apiserver remembers that a token was valid
 _NAME = re.compile(r"(?=.{1,253}$)[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
-# Matches the TokenReview errors which mean that the API server failed to look up the token's service account or pod.
+# Matches the TokenReview errors that occur when the API server fails to look up the token's service account or pod.
 _NO_LOOKUP = re.compile(r"deadline exceeded|context canceled|connection refused|timed out|i/o timeout|etcdserver: ")
 _NODE_OF_TOKEN = "authentication.kubernetes.io/node-name"
 
@@ -178,7 +178,7 @@ def _node_tokens(content: bytes) -> NodeTokens:
 
 @dataclass(frozen=True, slots=True)
 class ServiceAccountTokens:
-    """Accepts clients that present a service account token which was issued for a pod on their node.
+    """Accepts a client if it presents the service account token of a pod on the client's node.
 
     The API server validates the token in a TokenReview. The token must belong to the service account `account`, given
     as `namespace:name`. The node name in the token is not enough, because any pod that runs on the node can get a token

@@ -1,8 +1,8 @@
 """`EdgeLayer`: connects the local controllers on edge nodes to the controllers of a manager.
 
-Only the leader accepts connections from edge nodes. The manager's Service therefore selects a label that the leader
-moves to its own pod. Because the Service has a selector, Kubernetes maintains both its EndpointSlices and the Endpoints
-object that EdgeMesh reads.
+Only the leader accepts connections from edge nodes. The manager's Service therefore selects pods by a label, and the
+leader moves that label to its own pod. Because the Service has a selector, Kubernetes maintains both the Service's
+EndpointSlices and its Endpoints object. EdgeMesh, the service mesh of KubeEdge, reads the Endpoints object.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class EdgeLayer:
     :param address: the "host:port" to listen on.
     :param identity: authenticates the clients.
     :param tls: the server's TLS context, or a function that returns it.
-    :param namespace: the namespace of the ledger, the ConfigMaps that record which objects were sent to each node.
+    :param namespace: the namespace of the ledger ConfigMaps, which record the objects that were sent to each node.
     :param pod: the name of the manager's pod in `namespace`. The pod gets `LEADER_LABEL` while the manager leads.
     :param secret: the name of a Secret in `namespace` that stores the server's certificate (see `SharedCertificate`).
         If set, this certificate is used instead of `tls`.
@@ -121,9 +121,9 @@ class EdgeLayer:
         self._wait_for_controllers(stop)
         while not stop.is_set():
             try:
-                # Read the ledger (the record of what was sent to each node) first, and then list which of those objects
-                # still exist. The list misses an object that is created later, but that object's controller still
-                # declares it as desired.
+                # First read the ledger, which records the objects that were sent to each node. Then list which of those
+                # objects still exist. An object that is created after the list request is not lost, because the
+                # object's controller declares the object as desired.
                 ledger = self._ledger.load()
                 existing = self._existing(ledger)
                 if self._certificate is not None:
@@ -152,14 +152,14 @@ class EdgeLayer:
     def _wait_for_claims(self, stop: threading.Event) -> None:
         """Give the controllers time to call `claim` for each learning job that is in progress.
 
-        This is needed when taking over from upstream Sedna's manager, which leaves no record of what it sent to the
-        nodes. A node sends its queued results as soon as it connects. Results are accepted only for jobs that the node
-        is known to have, so they would be dropped if `claim` had not been called for their job by then.
+        The wait is needed when taking over from upstream Sedna's manager, which leaves no record of what it sent to the
+        nodes. A node sends its queued results as soon as it connects. But the manager accepts a result only if it knows
+        that the node has the job. So a result would be dropped if it arrived before the `claim` call for its job.
         """
         jobs: set[Key] = set()
         for kind in ("IncrementalLearningJob", "LifelongLearningJob"):
             for namespace in self._namespaces or [""]:
-                with suppress(InformersError):  # at worst, a job's results are dropped and it repeats the round
+                with suppress(InformersError):  # at worst, a job's results are dropped and the job repeats the round
                     found = self._client.resource(API_VERSION, kind).iterate(namespace=namespace or None)
                     jobs |= {Key.of(job) for job in found if job.get("status")}
         for _ in range(round(FIRST_CLAIMS / _POLL)):

@@ -5,10 +5,10 @@ only in memory, and forgets that on a restart. So the manager also sends the rou
 so far. Sometimes the manager first sends a *replay*: an earlier state of the job, which makes the local controller
 collect the same samples again (see `EdgeObject`).
 
-For each training after the first, a local controller looks up a trained model that has the format of the initial Model,
-and panics if there is none. The local controller counts trainings itself, even while the manager is unreachable, so the
-manager cannot know when that lookup happens. The manager therefore always includes a trained model. If nothing has been
-trained yet, the initial model takes its place.
+Before each training except the first, a local controller looks in the job's conditions for a trained model that has the
+format of the initial Model. The local controller panics if there is no such model. It counts the trainings itself, even
+while the manager is unreachable, so the manager cannot know when the lookup happens. The manager therefore always
+includes a trained model in the conditions. If nothing has been trained yet, the manager uses the initial model.
 
 A local controller reads many parts of a job only once. A change to such a part takes effect only when the job is
 deleted from the node and sent again:
@@ -16,7 +16,7 @@ deleted from the node and sent again:
 - After a change to the triggers, to `outputDir`, or to the URL, format or devices of a Model, the round starts over.
   This gives the job a new `EdgeObject.identity`.
 - The local controller reads the round number and the number of used samples again whenever the job is deleted and sent
-  again. That happens after a new identity, or when the local controller has less in-memory state than
+  again. The job is sent again when its identity changes, or when the local controller has less in-memory state than
   `EdgeObject.needs` requires.
 - A change to the address or credentials of the storage changes `EdgeObject.keys`. The job is then sent again before the
   local controller's next step.
@@ -86,8 +86,8 @@ def edge_learning_job(
     """Return the `EdgeObject` for a learning job. The job must have at least one condition.
 
     :param credential: the S3 settings from the annotations and data of the job's Secret.
-    :param decides: whether the object is for the local controller on the Dataset's node, which starts the stages. All
-        other local controllers only relay the reports of the workers on their nodes.
+    :param decides: whether the object is for the local controller on the Dataset's node. That local controller starts
+        the stages. All other local controllers only relay the reports of the workers on their nodes.
     :param initial: the job's initial Model.
     """
     conditions = job.to_dict()["status"]["conditions"]
@@ -106,7 +106,7 @@ def edge_learning_job(
         status = {"conditions": [_with_all_fields(condition) for condition in shown]}
         # JobConfig holds the local controller's internal state. It stays nil if the job cannot be set up, for example
         # on a read-only disk, and the local controller then panics when the job is deleted. To prevent the panic, send
-        # an empty JobConfig. Go's JSON decoder then allocates the struct if it is nil, and keeps an existing struct.
+        # an empty JobConfig. Go's JSON decoder then allocates a missing struct, and leaves an existing struct as it is.
         return content_of(job, spec, annotations, status=status, JobConfig={})
 
     spec = _spec(job)
@@ -123,9 +123,9 @@ def edge_learning_job(
         waiting = {"type": WAITING, "status": "True", "stage": TRAIN}
         replay = content([starting_point, waiting], never_triggered, base.get("samples", 0))
     is_new = current == (TRAIN, WAITING) and not base.get("round") and not base.get("start")
-    # When a job is deleted from a node, the local controller also deletes the hot-update directory that it last
-    # received for the job. Upstream Sedna's manager sends the real directory in every state, and might have sent this
-    # job. So a job with hot updates always needs `before_delete`, which first replaces the real path with a dummy path.
+    # When a job is deleted from a node, the local controller also deletes the hot-update directory whose path it last
+    # received with the job. Upstream Sedna's manager might have sent this job, and that manager always sends the real
+    # path. So a job with hot updates always needs `before_delete`, which replaces the real path with a dummy path.
     is_hot = spec["deploySpec"].get("model", {}).get("hotUpdateEnabled")
     return EdgeObject(
         Key.of(job),
@@ -151,8 +151,8 @@ def needed_memory(content: Mapping[str, Any]) -> Memory:
 
     After a reconnect, the local controller must also decide again whether to deploy the new model, because its earlier
     report cannot be trusted. If the local controller got the job from upstream Sedna's manager, it copies the model to
-    a path inside its own container and still reports success. This rule does not apply to the report that a running
-    inference worker has loaded a new model (a hot update). That report is recognized by having an `output`.
+    a path inside its own container and still reports success. A report of a hot update is accepted despite a reconnect.
+    Such a report says that a running inference worker has loaded a new model, and is recognized by its `output` field.
     """
     if content.get("phase") == DEPLOY and content.get("output") is None:
         return Memory.REPLAYED
@@ -160,7 +160,7 @@ def needed_memory(content: Mapping[str, Any]) -> Memory:
 
 
 def _visible_conditions(job: Object, conditions: Sequence[Condition], starting_point: Condition) -> list[Condition]:
-    """Return the conditions to send: the earlier results that the current stage needs, then the last condition."""
+    """Return the conditions to send: the results that the current stage needs, followed by the job's last condition."""
     stage, _ = state(conditions)
     if stage == TRAIN:
         return [starting_point, conditions[-1]]

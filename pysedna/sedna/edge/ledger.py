@@ -40,7 +40,7 @@ class Ledger:
         return records
 
     def save(self, node: str, record: Record) -> None:
-        """Write the list of a node's objects to its ConfigMap. `Shares` ensures that the list is small enough."""
+        """Write the list of a node's objects to its ConfigMap. The class `Shares` ensures that the list fits."""
         objects = {str(key): identity for key, identity in sorted(record.items())}
         data = {"node": node, "objects": json.dumps(objects)}
         key = ObjectKey(self._namespace, _name(node))

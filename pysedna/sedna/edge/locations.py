@@ -1,8 +1,8 @@
 """Checks which host paths jobs may use, and which paths and URLs a local controller can open. Does no I/O.
 
-A local controller ignores a URL that Go's `url.Parse` rejects or that has a scheme other than s3. The local controller
-panics on an s3 URL without credentials. It also panics on a directory for which `stat` fails with any error other than
-"not found". Such a panic recurs every time the local controller restarts.
+A local controller ignores a URL if Go's `url.Parse` rejects the URL, or if the URL has a scheme other than s3. The
+local controller panics on an s3 URL without credentials. It also panics if `stat` on a directory fails with any error
+other than "not found". Such a panic recurs every time the local controller restarts.
 
 Only the text of a path is checked, because the manager cannot see the symbolic links on a node.
 """

@@ -15,7 +15,7 @@ class EdgeMetrics(Collector):
     """The metrics of one `EdgeLayer`.
 
     :param nodes: returns the current status of each node.
-    :param reports: returns the current number of objects whose reports have yet to be written.
+    :param reports: returns the number of objects with reports that are waiting to be written to the status.
     """
 
     def __init__(

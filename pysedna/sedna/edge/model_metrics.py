@@ -46,7 +46,7 @@ def metric_name(trigger: str) -> str:
 
 
 def score(model: Mapping[str, Any], trigger: str) -> float | None:
-    """Return the value of a model's metric that a deploy trigger compares, or None if the model has no such metric.
+    """Return the number that a deploy trigger compares for a model, or None if the model lacks the trigger's metric.
 
     :param model: a model in the result of an evaluation. A metric is a number, or a list with one number per class.
     :param trigger: `deploySpec.trigger.condition.metric`.

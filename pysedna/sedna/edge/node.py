@@ -10,8 +10,8 @@ therefore uses the following delays, in seconds:
   the second frame before the first.
 - REPEAT is the time after which the last frame about an object is sent once more, in case the local controller was
   restarted before it had written the change to disk. An insert is not repeated if the node has reported on the object
-  in the meantime. A delete counts as done only after it was repeated. The manager forgets the object once the delete is
-  done, so a delete that was lost would never be sent again.
+  in the meantime. A delete counts as done only after it was repeated. This is because the manager then forgets the
+  object, and could not send the delete again if the delete had been lost.
 - REPLAY is the pause after a replay, which is an earlier state of a job that makes the local controller collect its
   samples again (see `EdgeObject`).
 
@@ -82,8 +82,8 @@ class _Delivery:
     :param content: the JSON that was sent last, or None if nothing was sent on this connection.
     :param since: the time at which the local controller acknowledged `content`.
     :param repeat: the time at which the last frame should be sent once more.
-    :param keys: the hash of the storage credentials (`EdgeObject.keys`) in the insert that created the object on the
-        node. It is None if that insert might have been sent on an earlier connection.
+    :param keys: the hash of the storage credentials (`EdgeObject.keys`) with which the object was created on the node.
+        It is None if the object might have been created during an earlier connection.
     """
 
     identity: str
@@ -104,8 +104,8 @@ class _Task:
     """A frame that should be sent at the time `due`.
 
     :param repeats: whether the same frame was sent before.
-    :param removes: whether the frame is part of deleting an object. That is true for the delete itself, and for the
-        insert of `EdgeObject.before_delete` that precedes a delete.
+    :param removes: whether the frame is part of deleting an object. That is true for the delete itself. It is also true
+        for the insert that sends `EdgeObject.before_delete` ahead of a delete.
     """
 
     due: float
@@ -166,7 +166,7 @@ class EdgeNode:
             self._shares.request(key)
 
     def release(self, key: Key) -> None:
-        """Allow an object that the previous leader sent to be deleted from the node, unless it is still desired."""
+        """Stop protecting an object that the previous leader sent. If the object is not desired, it will be deleted."""
         self._undecided.discard(key)
         self._open.add(key)
 
@@ -211,7 +211,7 @@ class EdgeNode:
         self._checked = at
 
     def unchecked_since(self) -> float | None:
-        """Return since when new storage credentials have been held back until the node is authenticated again.
+        """Return the time at which new storage credentials began to wait for the node's next authentication check.
 
         Returns None if no credentials are held back.
         """
@@ -386,9 +386,10 @@ class EdgeNode:
         if change is not None:
             if change.operation == "insert" and self._keys_since.get(key, -math.inf) > self._checked:
                 return _Task(math.inf, change)
-            # Frames with `removes` are sent first. They include the insert of `before_delete`, the harmless state that
-            # precedes a delete. But if the object was not sent on this connection yet, the local controller might have
-            # restarted and would need the job's Models first. In that case, `before_delete` is an ordinary insert.
+            # Frames with `removes` are sent first. Normally `removes` is also set on the insert of `before_delete`,
+            # which is a harmless state that precedes a delete. But if the object was not sent on this connection yet,
+            # the local controller might have restarted, and would then need the job's Models before the job. In that
+            # case, `before_delete` is scheduled like an ordinary insert.
             parts = delivery is not None and delivery.content is not None and self._is_outdated(key)
             removes = change.operation == "delete" or parts
             return _Task(delivery.not_before if delivery else 0.0, change, removes=removes)

@@ -1,6 +1,6 @@
 """`EdgeObject`: the form in which a job, Model or Dataset is sent to a local controller.
 
-The manager sends a new or changed object in an `insert` message. A local controller decodes the message on top of the
+The manager sends a new or changed object in an `insert` message. A local controller decodes the message into the
 object that it already has, so a field that is missing from the message keeps its old value. Some changes take effect
 only if the object is first deleted from the node. Such changes give the `EdgeObject` a new `identity`.
 
@@ -76,8 +76,8 @@ class EdgeObject:
     :param replay: an earlier state of the object, which makes the local controller collect the same samples again. If
         set, it is sent ahead of `content` whenever the object is created on the node.
     :param before_delete: a harmless state of the object. When the object has to be replaced on the node, this state is
-        sent before the delete. It is needed because a local controller that deletes an object also removes the
-        directories that the object's last content refers to.
+        sent before the delete. When a local controller deletes an object, it also removes the directories that the
+        object refers to. Sending this state first protects those directories.
     :param keys: a hash of the storage credentials, which the local controller reads only once. When the hash changes,
         the object is deleted and sent again. The replacement is postponed while `needs` is `Memory.UNKNOWN`. Workers
         might be running then, and results that they report between the delete and the insert would be dropped. Unlike
@@ -85,8 +85,8 @@ class EdgeObject:
         stored in the ledger, the ConfigMap that records which objects were sent to the node.
     :param dataset: the Dataset from which the job gets its samples. The local controller keeps a pointer to the
         Dataset, so the job gets no more samples once that Dataset has been deleted from the node.
-    :param may_exist: whether the node might already have the object even if there is no record that it was sent, for
-        example because upstream Sedna's manager sent it.
+    :param may_exist: whether the node might already have the object although the manager has no record of sending it.
+        For example, upstream Sedna's manager might have sent the object.
     """
 
     key: Key
@@ -109,7 +109,7 @@ class EdgeObject:
 
 
 def edge_object(obj: Object) -> EdgeObject:
-    """Return the `EdgeObject` for a job or service whose local controller does nothing but relay worker reports.
+    """Return the `EdgeObject` for a job or service for which the local controller only relays the workers' reports.
 
     :param obj: a job or service. Its templates, annotations and status are left out.
     """

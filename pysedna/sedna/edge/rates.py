@@ -16,8 +16,8 @@ WRITE_BYTES = 10_000  # a write costs one token, plus one token per WRITE_BYTES 
 class Rate:
     """A token bucket for each key. Each bucket gains `per_second` tokens per second, and holds at most `burst` tokens.
 
-    Unlike with `workqueue.BucketRateLimiter`, an action may cost any number of tokens, and may be charged after it has
-    run. The caller passes in the current time. Not thread-safe.
+    This class differs from `workqueue.BucketRateLimiter` in two ways: an action may cost any number of tokens, and the
+    tokens may be taken after the action has run. The caller passes in the current time. Not thread-safe.
     """
 
     def __init__(self, per_second: float, burst: int) -> None:

@@ -5,8 +5,8 @@ reports with the same phase and status about one object, only the latest is kept
 are an exception: all reports that could change their state are kept, in order. Each object is retried separately, so
 an object whose status cannot be written does not delay other objects.
 
-The rate limits delay reports, but never drop them. Each node has a separate limit for each kind, so a flood of metrics
-from a node does not delay its reports on learning jobs.
+Status writes are rate-limited. The limits delay reports, but never drop them. Each node has a separate limit for each
+kind, so a flood of metrics from a node does not delay that node's reports on learning jobs.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from pysedna.sedna.edge.stages import may_change_state
 from workqueue import ItemExponentialFailureRateLimiter
 
 LIMIT = 10_000
-# The maximum number of queued reports from one node about one object. It is large enough for one report with each
+# The maximum number of queued reports from one node about one object. The number leaves room for one report per
 # combination of phase and status.
 MOST = 30
 MAX_BYTES = 32 << 20  # maximum total size of all queued reports
@@ -134,9 +134,9 @@ class ReportWriter:
         return None
 
     def _charge(self, reports: _Reports, size: int) -> None:
-        """Charge the size of a written object to the rate limits of the nodes that sent the reports.
+        """Charge a status write to the rate limits of the nodes that sent the reports. `size` is the object's size.
 
-        The whole size counts because etcd stores a full copy of the object for each write.
+        The size of the whole object counts, because etcd stores a full copy of the object for each write.
         """
         senders = {(report.node, report.key.kind) for report in reports.values()}
         with self._lock:
@@ -158,7 +158,7 @@ class ReportWriter:
 
 
 def _write_reports(client: Client, kind: str, name: ObjectKey, reports: _Reports, now: str) -> Iterator[Object]:
-    """Apply reports to the live object, and yield the objects that were written."""
+    """Write reports to the status of the live object, and yield the objects that were written."""
     resource = client.resource(API_VERSION, kind)
     live = resource.get(name)
     obj, related = live.to_dict(), _LiveObjects(client, name.namespace)

@@ -20,16 +20,16 @@ Fields: TypeAlias = dict[str, Any]
 
 MAX_KNOWLEDGE_LENGTH = 64 << 10  # characters of JSON
 _ROUND = ("Training", "DoTraining")
-# Limits on the metrics that a federated job's round condition lists in its message. The Model's status has all metrics.
+# Limits on the metrics in the message of a federated job's round condition. The Model's status has all the metrics.
 _MAX_ROUND_METRICS, _MAX_ROUND_METRIC_LENGTH = 5, 60
 
 
 def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects, now: str) -> Fields | None:
-    """Return the status fields that an untrusted report changes, or None if the report is ignored.
+    """Validate an untrusted report, and return the resulting changes to the status, or None if the report is ignored.
 
-    If the node that is responsible for a learning job's current stage sends an invalid report, the stage is marked as
-    failed, with the error as its message. Ignoring the report would leave the job stuck, because the node sends no
-    second report.
+    The node that is responsible for a learning job's current stage may send an invalid report. The stage is then marked
+    as failed, and the error becomes the message of the Failed condition. Ignoring the report would leave the job stuck,
+    because the node sends no second report.
 
     :param now: the current time in RFC 3339 format.
     """
@@ -64,7 +64,7 @@ def federated_metrics(content: Mapping[str, Any]) -> list[dict[str, str]]:
 
 
 def status_change(kind: str, status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
-    """Return the status fields that a trusted report changes, or None if it changes nothing."""
+    """Return the changes to the status that result from a trusted report, or None if the report changes nothing."""
     return REPORTED[kind](status, content, now)
 
 
@@ -131,7 +131,7 @@ REPORTED: Mapping[str, Callable[[Status, Mapping[str, Any], str], Fields | None]
     "IncrementalLearningJob": _stage,
     "LifelongLearningJob": _stage,
 }
-"""Maps each kind that local controllers report on to the function that applies a report to its status."""
+"""For each kind that local controllers report on, the function that computes the new status from a report."""
 
 STAGED = frozenset(kind.lower() for kind, change in REPORTED.items() if change is _stage)
 """The lower-case kinds for which a report advances the job to its next state, instead of overwriting a value."""
@@ -150,7 +150,7 @@ def knowledge_base(models: Any) -> dict[str, Any] | None:
     """Return `status.knowledgeBase` for a lifelong learning job, built from the reported models.
 
     Returns None if the models describe no knowledge base, or if the result would be too large. A knowledge base
-    consists of several task models, and the status has room for one number for each. If a task model has several
+    consists of several task models, and the status can hold only one metric per task model. If a task model has several
     metrics, the metric whose name comes first alphabetically is used.
     """
     try:

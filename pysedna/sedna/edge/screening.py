@@ -130,14 +130,14 @@ def _input_url(url: Any, model_urls: Sequence[str], job: Mapping[str, Any]) -> s
             return url
         if inside := _below(output, url):
             return inside
-        # A local controller sees its node's file system under a prefix such as /rootfs, so match the end of the path.
+        # A local controller adds a prefix such as /rootfs to the paths on its node, so compare only the end of the URL.
         if paths := [path for path in model_urls if path.startswith("/") and url.endswith(path)]:
             return max(paths, key=len)
     raise _location_error("models.url", f"the URL of the stage's Model, or a location in {redact_url(output)}", url)
 
 
 def _trained_urls(job: Mapping[str, Any]) -> list[Any]:
-    """Return the URLs of the models that the last completed round trained.
+    """Return the URLs of the models that were trained in the last completed round.
 
     These URLs can be outside `spec.outputDir` if that field was changed after the round.
     """
@@ -199,9 +199,9 @@ def _segments(url: str) -> list[str]:
 
 
 def _finite(value: Any, depth: int = 5) -> Any:
-    """Return a copy of a JSON value in which null replaces whatever a local controller should not have to decode.
+    """Return a copy of a JSON value in which the parts that are unsafe for a local controller are replaced with null.
 
-    This applies to parts that are nested deeper than `depth`, and to numbers that Go cannot decode, such as NaN.
+    These are the parts that are nested deeper than `depth`, and the numbers that Go cannot decode, such as NaN.
     """
     if isinstance(value, dict) and depth:
         return {key: _finite(item, depth - 1) for key, item in value.items()}

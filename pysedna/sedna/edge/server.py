@@ -139,7 +139,7 @@ class EdgeServer:
     def _take_worker_report(self, content_type: str, body: bytes) -> web.Response:
         if not isinstance(self._identity, AnyClient):  # workers have no credentials
             return web.Response(status=403, text="workers report to the local controller of their node\n")
-        # A local controller also requires this content type, so a worker gets the same answer from either server.
+        # Require the same content type as a local controller does, so that a worker gets the same answer from both.
         if content_type != "application/json":
             return web.Response(status=415, text=f"Content-Type: expected application/json, got {content_type}\n")
         if self._frame_rate.delay(None, time.monotonic()):
@@ -298,7 +298,7 @@ class Connection:
         return True
 
     def cut(self) -> None:
-        """Close the socket immediately. The event `ended` is set later, once all received reports have been handled."""
+        """Close the socket immediately. The `asyncio.Event` `ended` is set once all received reports are handled."""
         if self._transport is not None:
             self._transport.abort()
         for pong in self._pongs.values():

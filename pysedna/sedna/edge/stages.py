@@ -30,7 +30,7 @@ AT_WORK = (STARTING, RUNNING)
 DEVICES = "device_soc_versions"
 
 _FITS = {READY: (WAITING,), COMPLETED: AT_WORK, FAILED: (WAITING, *AT_WORK)}
-"""Maps each condition type that a node can report to the types of the job's last condition that it can follow."""
+"""For each condition type that a node can report, the types that the job's last condition may have at that moment."""
 
 
 def state(conditions: Sequence[Condition]) -> tuple[str, str]:
@@ -45,7 +45,7 @@ def reported_state(content: Mapping[str, Any]) -> tuple[str, str]:
 
 
 def may_change_state(content: Mapping[str, Any]) -> bool:
-    """Return whether a report's stage and condition type are ones that can move a job to another state."""
+    """Return whether a report with this stage and condition type can ever move a job to another state."""
     stage, type = reported_state(content)
     return stage in (TRAIN, EVAL, DEPLOY) and type in _FITS
 
@@ -101,7 +101,7 @@ def without_wait(condition: Condition) -> Condition:
 
 
 def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now: str) -> list[Condition] | None:
-    """Return the conditions after applying a report that a local controller made itself or relayed from a worker.
+    """Return the conditions updated with a report. The report comes from a local controller or from a worker.
 
     Returns None if the report does not fit the job's last condition. That happens if the report is late, a duplicate,
     or about another stage. A report that a stage is Ready must include the input of the stage. Only local controllers
@@ -133,7 +133,7 @@ def models_of(condition: Condition | None, side: str) -> list[dict[str, Any]]:
 
 
 def base_models(conditions: Sequence[Condition]) -> list[dict[str, Any]]:
-    """Return the models that the last completed round trained, from which the next training starts.
+    """Return the models that were trained in the last completed round. The next training starts from these models.
 
     The list is empty until the first round has completed.
 

@@ -1,4 +1,4 @@
-"""`Tunnel`: a proxy beside a local controller that adds TLS and token rotation, which the local controller lacks.
+"""`Tunnel`: a proxy that runs next to a local controller, and adds TLS and token rotation to its connection.
 
 A local controller reads its environment only at startup, and restarting it to pick up a new token would lose the round
 in progress. So the tunnel adds the current token to each WebSocket handshake. When the token changes, the tunnel closes

@@ -13,7 +13,8 @@ took it is running. After that process has exited, the lease ends in any of thes
 
 - The worker has finished downloading another listing.
 - The lease belongs to an unfinished download, and the worker has started another download.
-- The worker has not started a pod for 30 days. This limit is needed because the cache cannot see that a job is deleted.
+- The worker has not started a pod for 30 days. This limit is needed because the cache is not told when a job is
+  deleted.
 - Another download needs the space.
 """
 
@@ -123,7 +124,7 @@ class Cache:
         return lease.name.startswith(self._worker) and lease.suffix == state
 
     def _end_leases(self, is_over: Callable[[Path], bool]) -> None:
-        """Delete the leases that have expired or that `is_over` selects, and then the files that no lease protects.
+        """Delete expired leases and the leases for which `is_over` is true. Then delete the files that have no lease.
 
         The lease of a running process is never deleted. The caller must hold the lock of the cache.
         """

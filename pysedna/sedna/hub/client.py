@@ -1,4 +1,4 @@
-"""A client for a Hugging Face hub. It requests the commit of a revision, the list of its files, and a file's bytes.
+"""A client for a Hugging Face hub. It resolves a revision to a commit, lists the commit's files, and downloads them.
 
 Files are fetched with plain HTTP. That also works for the files that a hub keeps in Xet, its own storage system. A
 request for a file resumes after the last byte that has arrived, so no data is lost when a connection drops.
@@ -84,8 +84,8 @@ class Repository:
     async def _look_up_patiently(self, revision: str) -> tuple[str, list[File]]:
         """Look up a revision, and retry if the hub is unreachable.
 
-        When the lookup fails, the caller falls back to an earlier download, which may have an older commit. A single
-        lost connection should not have that effect.
+        When the lookup fails, the caller falls back to an earlier download, which may have an older commit. The retries
+        keep a single lost connection from causing that fallback.
         """
         for _ in range(LOOKUP_ATTEMPTS - 1):
             with suppress(UnreachableError):
@@ -166,7 +166,7 @@ class Repository:
         # An HTML error page without the hub's headers comes from something else, such as a gateway.
         if code >= 500 or code in (407, 408, 429) or (code >= 400 and not is_of_hub):
             raise UnreachableError(detail)
-        # To a request without a token, the hub answers 401 both for a private model and for a nonexistent model.
+        # If a request has no token, the hub answers 401 both for a private model and for a nonexistent model.
         if response.headers.get("X-Error-Code") == "GatedRepo" or (self._token and code in (401, 403)):
             raise DownloadError(Failure.REJECTED, f"the hub denies access to {self._name}: {detail}")
         if code in (401, 403, 404):

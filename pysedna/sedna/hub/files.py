@@ -61,7 +61,7 @@ class File(msgspec.Struct, frozen=True):
         """Return whether the open file `content` has the size and the digest of this file."""
         if content.seek(0, os.SEEK_END) != self.size:
             return False
-        # Git hashes a header before the content. Some mirrors have no Git repository, and hash only the content.
+        # A Git blob ID is the hash of a header plus the content. Some mirrors do not use Git and hash only the content.
         hashes = (
             [hashlib.sha256()] if len(self.digest) == 64 else [hashlib.sha1(b"blob %d\0" % self.size), hashlib.sha1()]
         )
@@ -75,8 +75,8 @@ class File(msgspec.Struct, frozen=True):
 class Listing(msgspec.Struct, frozen=True):
     """The files that a Model needs.
 
-    :param source: a hash of everything except the revision that determines the files: the hub's address, the
-        repository, and either the URL's file patterns or the Model's format.
+    :param source: a hash of the hub's address, the repository, and either the URL's file patterns or the Model's
+        format. Together with the revision, these values determine the files.
     :param revision: the branch, tag or commit in the URL, which pointed to `commit` when the hub was asked.
     """
 
@@ -142,7 +142,7 @@ def _matches(file: File, pattern: str) -> bool:
 
 
 def _in_one_precision(weights: Sequence[File]) -> set[File]:
-    """Return the weights with only one precision for each part of the model."""
+    """Return the weight files to download, choosing a single precision for each part of the model."""
     # Group the files by the part of the model (the file name without the precision), and within each part by variant
     # (the file name with the precision).
     parts: dict[str, dict[str, list[File]]] = {}

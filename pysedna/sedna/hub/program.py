@@ -111,8 +111,8 @@ def _lacking_bytes(listing: Listing, cache: Cache, copy: Path | None) -> int:
     """Return how many more bytes of free disk space the download needs.
 
     A model that fills the disk would make the kubelet evict pods, perhaps including the worker that is still serving.
-    So the download must leave 10% of the disk free, which is the kubelet's default eviction threshold. If less than
-    that is free already, the kubelet evidently has a different threshold, and the download may use all the free space.
+    So the download must leave 10% of the disk free, which is the kubelet's default eviction threshold. If less than 10%
+    is free before the download, the kubelet must have a different threshold. The download may then use all free space.
 
     :param copy: the directory into which the files are copied for the pod, or None if they are hard-linked.
     """
@@ -169,5 +169,5 @@ def _token() -> str:
 
 
 def _log(line: str) -> None:
-    """Print a log line with the token redacted, because the line may contain a server's answer that quotes it."""
+    """Print a log line with the token redacted. The line may contain a server's answer that quotes the token."""
     print(line.replace(_token(), "[redacted]") if _token() else line, flush=True)

@@ -62,8 +62,9 @@ def _readiness(dataset: Object, stored: Mapping[str, Any], waited: float) -> Rea
     location, samples = spec_hash([node, url]), stored.get("numberOfSamples")
     fields: dict[str, Any] = {"location": location}
     has_moved = stored.get("location", location) != location
-    # If the Dataset's node or URL has changed, the stored count belongs to the old location and must be discarded. But
-    # if the stored count differs from the count in the cached Dataset, a node has only just reported it, so it is kept.
+    # If the Dataset's node or URL has changed, the stored count belongs to the old location and must be discarded.
+    # There is one exception. If the stored count differs from the count in the cached Dataset, a node has only just
+    # reported the stored count, so we keep it.
     if has_moved and samples == (dataset.get("status") or {}).get("numberOfSamples"):
         samples = fields["numberOfSamples"] = None
     if samples:

@@ -2,8 +2,8 @@
 
 Each worker is a pod. The training workers reach the aggregation worker through its Service.
 
-This module only lists the workers. The `reconcile` function that all kinds share, in `reconcile/controller.py`, builds
-their pods, passes the pods to `apply_children` and writes the status.
+This module only lists the workers. All kinds share the function `reconcile` in `reconcile/controller.py`. That function
+builds the workers' pods, passes the pods to `apply_children` and writes the status.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ TRAIN = "train"
 AGGREGATION_PORT = 7363
 COMPLETION_POLICY = "sedna.io/completion-policy"
 MUST_SUCCEED = {"AllWorkers": (AGGREGATION, TRAIN), "TrainingWorkers": (TRAIN,), "AggregationWorker": (AGGREGATION,)}
-"""For each value of the annotation `COMPLETION_POLICY`, the types of workers that must succeed to complete the job.
+"""For each value of the annotation `COMPLETION_POLICY`, the worker types that must succeed for the job to be complete.
 
 Workers of the remaining types are stopped when the job is complete.
 """

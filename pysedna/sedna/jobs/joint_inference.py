@@ -3,8 +3,8 @@
 A hard example is an input that the small model cannot answer with confidence. Each worker is a Deployment. The edge
 worker reaches the cloud worker through the cloud worker's Service.
 
-This module only lists the workers. The `reconcile` function that all kinds share, in `reconcile/controller.py`, builds
-their Deployments, passes the Deployments to `apply_children` and writes the status.
+This module only lists the workers. All kinds share the function `reconcile` in `reconcile/controller.py`. That function
+builds the workers' Deployments, passes the Deployments to `apply_children` and writes the status.
 """
 
 from __future__ import annotations

@@ -60,7 +60,8 @@ def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
         finding for condition in job.conditions if condition.type in _PROBLEMS for finding in _condition(job, condition)
     ]
     found += [finding for worker in job.workers for finding in _worker(job, worker, nodes, now)]
-    # A service's Failed condition usually repeats the problems of its pods, so use it only if nothing else was found.
+    # A service's Failed condition usually repeats the problems of its pods. Use the condition only if no other problem
+    # was found.
     if not found:
         found = [
             finding

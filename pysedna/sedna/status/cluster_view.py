@@ -54,9 +54,9 @@ def read_cluster(
 
     Blocks until the Lease is renewed or expires.
 
-    Raises the errors of the Kubernetes client if pods or the jobs of Sedna's built-in kinds cannot be read. If the user
-    is not allowed to list a job kind that a plug-in adds, that kind is reported in `Snapshot.unchecked`. Anything else
-    that cannot be read is left out of the snapshot.
+    Raises the errors of the Kubernetes client if pods or the jobs of Sedna's built-in kinds cannot be read. A plug-in
+    may add more job kinds. If the user is not allowed to list such a kind, the kind is reported in
+    `Snapshot.unchecked`. Anything else that cannot be read is left out of the snapshot.
 
     :param job_kinds: the kinds that the cluster is expected to serve. Other job kinds in the category `sedna` are read
         too, because the manager may have plug-ins that are not installed on this machine.
@@ -143,7 +143,7 @@ def read_warnings(client: Client, namespaces: Sequence[str]) -> Warnings:
 
 
 def _read(client: Client, kind: tuple[str, str], namespaces: Sequence[str], label: str | None = None) -> list[Object]:
-    # The managedFields of a job show when the job was edited.
+    # Keep the managedFields of a job, because they show when the job was edited.
     resource = client.resource(kind).with_managed_fields(kind not in (POD, DATASET))
     return [obj for place in namespaces or (None,) for obj in resource.iterate(namespace=place, label_selector=label)]
 

@@ -19,8 +19,8 @@ from pysedna.sedna.status.overdue import overdue
 from pysedna.sedna.status.snapshot import ENDED, ControllerLoad, Finding, Link, Server, Snapshot
 
 LEADERLESS = 30.0  # seconds after which a missing leader is reported; a normal change of leaders takes less time
-# Seconds after which a node that is not ready or is disconnected is reported. The delay does not apply if a job's pods
-# or status already show the problem.
+# Seconds for which a node must be not ready or disconnected before it is reported. The delay does not apply if a job's
+# pods or status already show the problem.
 GRACE = 60.0
 BEHIND = 30.0  # seconds that a job may wait in the work queue before the controller is reported as slow
 
@@ -147,7 +147,7 @@ def _datasets(snapshot: Snapshot) -> Iterator[Finding]:
 
 
 def _nodes(snapshot: Snapshot, now: float) -> Iterator[Finding]:
-    """Yield findings for nodes that are not ready or are disconnected, including nodes without workers."""
+    """Yield findings for nodes that are not ready or are disconnected, even if no workers run on them."""
     jobs = [job for job in snapshot.jobs if job.state not in ENDED]
     listed = [job.disconnected for job in jobs] + [dataset.disconnected for dataset in snapshot.datasets]
     cut = {name: Link(False, since) for nodes in listed for name, since in nodes.items()}

@@ -41,7 +41,7 @@ IDLE = 60.0
 BRIEF = 3.0  # seconds for which a watch failure is ignored; short failures are normal when the API server ends a watch
 WARNINGS_INTERVAL = 30.0  # seconds between two requests for the warnings about pods
 EDITS = 10  # maximum number of jobs that are fetched per snapshot to find out when they were edited
-_DOWN = ("refused", "connection", "tls", "unavailable")  # informer failures which mean that the API server is down
+_DOWN = ("refused", "connection", "tls", "unavailable")  # informer failures that occur when the API server is down
 _ANSWERS = ("unauthorized", "forbidden", "not found", "scope")  # informer failures that an administrator must fix
 
 Links = Callable[[], Mapping[str, NodeStatus]]
@@ -128,7 +128,7 @@ class ManagerView:
                 self._rows = JobRows()
 
     def _managers(self, now: float) -> tuple[Server, Leader, dict[str, Link]]:
-        """Return the state of the API server, the leader and the edge connections, and when each last changed."""
+        """Return the states of the API server, the leader and the edge connections, with the time of each change."""
         api = server_of([informer.status() for informer in self._manager.informers.informers()], self._samples, now)
         name, since = self._manager.leader()
         noticed = self._samples.since("leader", name, now)
@@ -143,7 +143,7 @@ class ManagerView:
         return datasets_of(self._manager.informers.informer(DATASET).lister.list(), jobs)
 
     def _with_edits(self, jobs: Sequence[Job], pairs: Pairs, *, may_ask: bool) -> tuple[Job, ...]:
-        """Return the jobs with `edited` set on each job whose status lags behind its spec.
+        """Return the jobs, and fill in the field `edited` of each job whose status lags behind its spec.
 
         The time of an edit is in managedFields, which the informer caches strip. So each job with a lagging status is
         fetched from the API server.

@@ -173,8 +173,8 @@ def stopping_pods(pods: Iterable[Object], kinds: Iterable[str]) -> tuple[Stoppin
 def datasets_of(datasets: Iterable[Object], jobs: Iterable[Job]) -> tuple[Dataset, ...]:
     """Return the Datasets that matter for a diagnosis.
 
-    These are the Datasets that have no samples, that cannot be sent to their local controller, or that an incremental
-    or lifelong learning job uses.
+    A Dataset matters if it has no samples, if it cannot be sent to its local controller, or if an incremental or
+    lifelong learning job uses it.
     """
     users: dict[tuple[str, str], dict[str, Job]] = {}
     for job in jobs:
@@ -284,8 +284,8 @@ def _stage(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, C
     """Return the state and the current condition of an incremental or lifelong learning job.
 
     Only the last condition describes the current state, and its reason says what the job is waiting for. Some reasons
-    are part of normal operation, and others are already shown by one of the workers. For any other reason, the
-    condition is returned with the type Pending, so that it is reported as a problem.
+    are part of normal operation, and some are already shown as the problem of a worker. For any other reason, the
+    returned condition gets the type Pending, so that the reason is reported as a problem.
     """
     condition = _condition(last)
     known = {"", "WorkersStarting", "WaitingForResult", *WAITS, *(worker.reason for worker in workers)}
@@ -414,7 +414,7 @@ def _since(pod: Object) -> str:
 
 
 def _cluster_time(pod: Object, node_time: float) -> float:
-    """Convert a Unix time from the clock of a pod's node to that of the API server.
+    """Convert a Unix time from the clock of a pod's node to the clock of the API server.
 
     The offset between the clocks is estimated by assuming that the kubelet accepted the pod (`status.startTime`) at the
     moment the pod was created. If the pod was not scheduled immediately, the result is too early by the time that the

@@ -1,7 +1,7 @@
 """Finds jobs and pods that have stayed in one state for too long, whatever the cause. Does no I/O.
 
-Each state of a job or pod has a time limit for reaching the next state, represented by a `Wait`. Only two states have
-no limit: a worker that is running, and a job that is waiting for its training trigger to be met. Because of these
+Each state of a job or pod has a time limit for reaching the next state. A `Wait` represents such a limit. There is no
+limit for a running worker, or for a job that is waiting for its training trigger to be met. Because of these
 limits, a stuck job is reported even if the module `causes` does not recognize the problem. The report then contains the
 known facts and advice on where to look.
 """
@@ -123,7 +123,7 @@ def _for_manager(job: Job) -> Iterator[Wait]:
 
 
 def _for_pods_to_start(job: Job, nodes: Mapping[str, Node]) -> Iterator[Wait]:
-    """Yield the time limit (`Wait`) for each starting pod to start.
+    """Yield the time limit (`Wait`) within which each pending pod must start.
 
     A pod is skipped if it has a warning, or if its node is known to be missing or not ready. The module `causes`
     reports those pods.
@@ -145,9 +145,10 @@ def _for_pods_to_start(job: Job, nodes: Mapping[str, Node]) -> Iterator[Wait]:
 
 
 def _for_workers(job: Job, stopped: str) -> Iterator[Wait]:
-    """Yield the time limit (`Wait`) for a job or service that is not an incremental or lifelong learning job.
+    """Yield the time limit (`Wait`) for a job or service. Incremental and lifelong learning jobs use `_for_stage`.
 
-    First, all workers must start in time. Later, once all workers of one type have ended, the job must end in time.
+    One time limit applies until all workers have started. Another applies once all workers of one type have ended, and
+    says how soon the whole job must end.
     """
     if job.state == "starting":
         detail = next((condition.message for condition in reversed(job.conditions) if condition.message), "")

@@ -1,4 +1,4 @@
-"""Periodic samples of a running manager's state, so that the status page can show history from before it was opened.
+"""Periodic samples of a running manager's state, so that the status page can show recent history as soon as it opens.
 
 Taking a sample needs only microseconds and makes no API request. `Samples` keeps the samples of the last five minutes.
 """
@@ -56,7 +56,7 @@ class Samples:
         )
 
     def since(self, fact: str, value: object, now: float) -> str:
-        """Record the current `value` under the name `fact`, and return since when `fact` has had this value."""
+        """Record the current `value` under the name `fact`, and return the time at which that value last changed."""
         old = self._facts.get(fact)
         if old is None or old[0] != value:
             old = self._facts[fact] = value, now

@@ -92,7 +92,7 @@ class Round(_Value, frozen=True):
         samples was not recorded.
     :param failures: how often this round has failed.
     :param failure: the condition of the most recent failure.
-    :param poll_period: the seconds between two checks by a running inference worker for a new model (a hot update).
+    :param poll_period: the seconds between a running inference worker's checks for a new model (a hot update).
     """
 
     stage: str

@@ -1,8 +1,8 @@
 """Serves the status page and the JSON state that the page shows.
 
 The page requires no login. A malicious web site could therefore try to read the page through the browser of a user who
-can reach this server, by pointing its own domain name at this server's address (DNS rebinding). To prevent that, the
-Host header must be an IP address or localhost.
+can reach this server. To do so, the site would point its own domain name at this server's address (DNS rebinding). To
+prevent that attack, the Host header must be an IP address or localhost.
 
 The page displays untrusted text from the cluster. Its Content-Security-Policy allows only the page's own script and
 style, and forbids inserting strings as HTML.

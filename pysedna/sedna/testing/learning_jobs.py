@@ -46,7 +46,7 @@ class _Memory:
     """What the local controller remembers about one job.
 
     :param used: the number of samples that earlier rounds have used
-    :param count: the number of samples that were last seen in the job's Dataset
+    :param count: the number of samples that the job's Dataset had at the last check
     :param orphaned: whether that Dataset was deleted, after which the job sees no new samples
     :param evaluation: whether there are samples for the next evaluation
     """

@@ -36,7 +36,10 @@ class LocalControllerState:
         self.database: set[Key] = set()
         """The keys of the objects in the on-disk database. After a restart, this can include keys not in `objects`."""
         self.removed_files: set[str] = set()
-        """The paths in the hot-update annotation of deleted jobs. A real local controller removes their directories."""
+        """The paths from the hot-update annotations of deleted jobs.
+
+        A real local controller removes the directories that contain these paths.
+        """
         self.samples = dict(samples or {})
         self._counted: dict[Key, int] = {}
         self._learning = LearningJobs()

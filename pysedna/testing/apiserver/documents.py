@@ -1,7 +1,7 @@
 """Reads untrusted JSON into plain data that a store can process and serve.
 
-msgspec accepts integers of any size, and nesting as deep as the stack allows, which depends on the Python version. This
-module therefore enforces its own limits on the size of integers and on the depth of nesting.
+msgspec accepts integers of any size. It also accepts nesting as deep as the stack allows, and that depth depends on the
+Python version. This module therefore enforces its own limits on the size of integers and on the depth of nesting.
 """
 
 import math

@@ -81,7 +81,7 @@ class View:
         if self.form == "metadata" or self.kind.custom is not None:
             return self._render(stored)
         resource = self.kind.resource
-        # In the stored JSON, apiVersion and kind always come first, so they can be cut off without encoding it again.
+        # In the stored JSON, apiVersion and kind always come first. Cut them off instead of encoding the object again.
         known = f'{{"apiVersion":"{resource.api_version}","kind":"{resource.kind}",'.encode()
         return b"{" + stored.raw.removeprefix(known) if stored.raw.startswith(known) else stored.raw
 

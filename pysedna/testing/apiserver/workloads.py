@@ -1,7 +1,7 @@
 """A small model of how a cluster runs workloads. All functions except `send` are pure.
 
-A "move" is one request that a controller, the scheduler or a kubelet would send. `step` yields the next moves of the
-controller of one workload. The embedded cluster calls `step`, and simulates its nodes separately. `assert_converges`
+A "move" is one request that a controller, the scheduler or a kubelet would send. `step` yields the next moves for a
+single workload. The embedded cluster calls `step`, and simulates its nodes separately. `assert_converges`
 calls `moves`, which also models a scheduler and the kubelet of a single node. Both `step` and `moves` advance only one
 step at a time, so that an operator sees the intermediate states.
 
@@ -80,8 +80,8 @@ def step(
     :param objects: the objects to search for the pods and PersistentVolumeClaims of `obj`, sorted with the oldest first
     :param now: the current time, as an RFC 3339 timestamp
     :param nodes: the nodes on which a DaemonSet runs
-    :param is_stuck: a function that returns whether a pod will never be ready. The Deployment of such a pod exceeds its
-        progress deadline immediately.
+    :param is_stuck: a function that returns whether a pod will never be ready. If a Deployment has such a pod, the
+        Deployment immediately counts as having exceeded its progress deadline.
     """
     match obj["apiVersion"], obj["kind"]:
         case "v1", "PersistentVolumeClaim":
@@ -147,7 +147,7 @@ def sources(value: object) -> Iterator[tuple[str, str]]:
 
 
 def blocking_pods(objects: Sequence[Json]) -> Iterator[Json]:
-    """Yield the pods that block the rolling update of a StatefulSet: those of an old revision that cannot start.
+    """Yield the pods that block a StatefulSet's rolling update because they have an old revision and cannot start.
 
     The StatefulSet controller waits for such a pod to become ready before it replaces the pod, so the update never
     continues (kubernetes/kubernetes#67250).

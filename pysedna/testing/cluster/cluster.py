@@ -108,7 +108,7 @@ class LocalCluster:
 
         :raises StartError: if the address cannot be used, or the system is Windows.
         :raises StateFileError: if the state file is damaged or in use, or another user could have written to it.
-        :raises DirectoryError: if the nodes that run pods as processes cannot use the directory for their files.
+        :raises DirectoryError: if the nodes in `processes` cannot use the directory that should hold their files.
         :raises pysedna.testing.ControlPlaneError: if the real control plane is not installed or does not start.
         """
         if sys.platform == "win32":

@@ -30,7 +30,7 @@ class ClusterNotRunningError(LocalClusterError):
 
 
 class DirectoryError(LocalClusterError):
-    """The nodes that run pods as processes cannot use the directory for their files.
+    """The directory for the files of process nodes (nodes that run pods as processes) cannot be used.
 
     The message contains the directory's path and the reason.
     """

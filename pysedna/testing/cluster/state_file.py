@@ -4,8 +4,8 @@ The database uses a write-ahead log, so no acknowledged write is lost if the pro
 first opened read-only. If the file is damaged, belongs to another program or has a different schema version, it is
 rejected and left unchanged.
 
-The file contains Secrets. It also contains pods, whose commands a node may run as processes of the current user. For
-these reasons, only its owner may access the file, and a file that another user could have written is rejected.
+The file contains Secrets, so only its owner may access it. The file also contains pods, and a node may run their
+commands as the current user. The file is therefore rejected if another user could have written to it.
 """
 
 import sqlite3

@@ -1,6 +1,6 @@
 """A fake storage driver for the real control plane.
 
-The driver creates a PersistentVolume without any actual storage for each PersistentVolumeClaim, and
+For each PersistentVolumeClaim, the driver creates a PersistentVolume that has no actual storage. Then
 kube-controller-manager binds the claim to the volume. We do not use the test provisioner that is built into
 kube-controller-manager, because it cannot expand volumes and leaves files in /tmp.
 """

@@ -39,7 +39,7 @@ def kubeconfig(*, server: str, certificate_authority: bytes, token: str) -> str:
 
 
 def for_user(path: str, *, user: str, token: str) -> str:
-    """Return the content of a kubeconfig with the cluster of an existing kubeconfig, but with a different user.
+    """Return the content of a new kubeconfig, which copies the cluster from an existing file but has another user.
 
     `path` is the path of the existing kubeconfig, or several paths joined by ``:``. Raises informers.errors.ConfigError
     if these files have no current context or cluster.

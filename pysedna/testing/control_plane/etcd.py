@@ -20,8 +20,8 @@ KeyPair = tuple[Path, Path]
 def is_member(url: str, name: str, tls: KeyPair | None = None) -> bool:
     """Return whether the etcd that listens at `url` has a member with this name.
 
-    This check tells the etcd that the caller started from an unrelated etcd on the same port. Raises OSError or
-    HTTPError if the request fails.
+    With this check, the caller can tell whether it has reached its own etcd or an unrelated etcd on the same port.
+    Raises OSError or HTTPError if the request fails.
     """
     members = _post(url, tls, "/v3/cluster/member/list", {}, timeout=_PROBE_SECONDS).get("members", [])
     return any(member.get("name") == name for member in members)

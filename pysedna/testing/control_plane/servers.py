@@ -34,8 +34,8 @@ CONTROLLERS = (
 """The controllers of kube-controller-manager that run by default."""
 
 # A watch without a resource version fails unless the API server's watch cache catches up with etcd's revision within
-# 3 s. The cache learns that revision from etcd's progress notifications. The API server does not request these
-# notifications from an etcd older than 3.4.31 or 3.5.13, so configure etcd to send them often without being asked.
+# 3 s. The cache learns that revision from etcd's progress notifications. If etcd is older than 3.4.31 or 3.5.13, the
+# API server does not request these notifications. We therefore configure etcd to send them often on its own.
 # The interval is set with an environment variable and not with a flag, because later etcd releases rename the option.
 # These releases would reject the unknown flag, but they ignore an unknown variable.
 _ETCD_ENVIRONMENT = {"ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL": "500ms"}

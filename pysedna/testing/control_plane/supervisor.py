@@ -78,7 +78,7 @@ def _start(command: list[str]) -> subprocess.Popen[bytes]:
 
 
 def _forward_signals(process: subprocess.Popen[bytes], ended: int, lost: int) -> bool:
-    """Send the signals whose numbers arrive on standard input to `process`, until it or the supervisor's parent exits.
+    """Read signal numbers from standard input and send the signals to `process`, until it or our parent process exits.
 
     Return True if the supervisor's parent has exited.
     """

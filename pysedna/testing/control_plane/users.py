@@ -108,7 +108,7 @@ def _token(admin: Client, home: str, name: str) -> str:
 
 
 def _attributes(rule: Rule, namespace: str | None) -> dict[str, Any]:
-    """Return the access review attributes of one request that the rule allows."""
+    """Return attributes for an access review, which describe one request that the rule allows."""
     verb = rule["verbs"][0]
     if "nonResourceURLs" in rule:
         return {"nonResourceAttributes": {"verb": verb, "path": rule["nonResourceURLs"][0]}}

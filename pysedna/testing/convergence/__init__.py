@@ -4,7 +4,7 @@ The approach follows Sieve (Sun et al., OSDI 2022). The modules of this package 
 
 - A *scenario* is a list of *steps*. Each step changes the cluster as a user would, or lets time pass.
 - A *run* is one execution of a scenario, with or without injected *faults*, such as a crash or a lagging cache.
-- A *reference* is a run without faults. Runs with faults are compared with the reference for their scenario.
+- A *reference* is a run without faults. Each run with faults is compared with the reference of the same scenario.
 - The *title* of an object is the string "Kind/namespace/name".
 - A *move* is one round of changes by the cluster's own controllers, such as creating the pods of a Deployment.
 - An *outside system* is a system other than the cluster that the controllers change, such as a cloud API.

@@ -51,13 +51,13 @@ def assert_converges(
 ) -> Coverage:
     """Check that controllers reach the same state despite edits, crashes, failed writes and stale caches.
 
-    The check creates, edits and deletes an example object, first without faults. It then repeats these steps once for
-    each fault at each point where the fault can occur. After each step, the controllers must converge to the same state
-    as without faults, and must not destroy anything along the way.
+    The check creates, edits and deletes an example object, first without faults. It then repeats these steps many
+    times, and injects each fault at each point where the fault can occur. After each step, the controllers must
+    converge to the same state as without faults, and must not destroy anything along the way.
 
     The function prints and returns a summary of what was covered. It issues a `ConvergenceWarning` for children that
-    never appeared or never became ready. It also warns about fields that differ between runs, but that may legitimately
-    record past events, such as ``status.lastUpgrade``.
+    never appeared or never became ready. It also warns if a field differs between runs but may legitimately record a
+    past event, as ``status.lastUpgrade`` does.
 
     The ``localcluster`` extra must be installed. While the check runs, `time.time` and `datetime.now` return simulated
     time in the whole process.
@@ -71,14 +71,15 @@ def assert_converges(
     assert_converges passed ...
     ['spec.color']
 
-    :param setup: a function that adds the controllers to a manager. After each simulated crash, this function and the
-        lifespans (startup and shutdown hooks) that it adds run again. Tasks and other runnables are not started.
+    :param setup: a function that adds the controllers to a manager. After each simulated crash, this function runs
+        again, and so do the manager's lifespans (startup and shutdown hooks). Tasks and other runnables are not
+        started.
     :param scenario: either a valid example object, as a dict or a model, or a list of steps. A step is a function that
         receives a client and changes the cluster, or a `timedelta` that advances the clock.
     :param objects: the objects that the cluster contains at the start, as for `FakeClient`. If `scenario` is an example
         object, the check also deletes and edits these objects.
-    :param kinds: additional custom kinds, as for `FakeClient`. You need not list the kinds that the controllers watch,
-        or the kinds in the variable `CRD` or `CRDS` of the module that defines `setup`.
+    :param kinds: additional custom kinds, as for `FakeClient`. You need not list the kinds that the controllers watch.
+        If the module that defines `setup` has a variable `CRD` or `CRDS`, the kinds in that variable are also included.
     :param others: functions that simulate other controllers. They receive a client, and are called repeatedly until
         they make no more changes.
     :param workloads: whether to simulate Deployments, StatefulSets, DaemonSets, Jobs and Pods. Pass False if your steps
@@ -96,7 +97,7 @@ def assert_converges(
         is listed here does not run, and the controllers get the given value in place of the lifespan's own value.
     :param ignore: kinds and fields that may differ between runs or remain after a deletion, such as
         "App.status.restarts". The wildcard ``*`` matches anything.
-    :param skip: faults and checks to leave out, by the names that a failure report uses, such as
+    :param skip: the names of faults and checks to leave out. Use the names from a failure report, such as
         ``"delete-child:*:Pod/*"`` or ``"edit:spec.version"``.
     :param quiet: the controllers count as converged when nothing has changed for this many simulated seconds. The check
         does not wait for timers that are due later.
@@ -204,7 +205,7 @@ def _example_and_schema(example: object, manager: Manager) -> tuple[dict[str, An
 def _inputs(objects: Sequence[object], example: Json, manager: Manager) -> Iterator[tuple[Json, Json]]:
     """Yield the initial objects that the check may edit and delete, each with its schema.
 
-    Namespaces that are in use and all CRDs are left out, because deleting them would delete other objects too.
+    CRDs, and namespaces that are in use, are left out, because deleting them would delete other objects too.
     """
     manifests = [*map(to_json, objects)]
     namespaces = {obj["metadata"].get("namespace") for obj in (example, *manifests)}

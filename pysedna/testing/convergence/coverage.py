@@ -23,9 +23,9 @@ class Coverage:
     :param runs: the total number of runs, with and without faults.
     :param faults: the number of runs with faults, by the name of the fault.
     :param fields: the fields that were edited, such as "spec.replicas".
-    :param rejected: maps each field for which a generated value was rejected to the error message. For such a value,
-        the only check is that the controller recovers when the edit is reverted. If the unedited example object is
-        rejected too, its error is stored under the key "the example" instead.
+    :param rejected: the error message for each field whose generated value was rejected. For such a value, the only
+        check is that the controller recovers when the edit is reverted. If the unedited example object is rejected too,
+        its error is stored under the key "the example" instead.
     :param fields_left_out: the fields that were not edited, because no other value was found or the budget ran out.
     :param faults_left_out: the number of runs with faults that were not played because the budget ran out.
     """

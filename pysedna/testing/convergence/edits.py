@@ -48,8 +48,8 @@ class EditedField(NamedTuple):
 def fields(obj: Json, schema: Json) -> Iterator[EditedField]:
     """Yield the editable fields of `obj`, which are all fields other than apiVersion, kind, metadata and status.
 
-    Fields that the object has come first. Fields that only the schema declares follow, ordered by how many levels of
-    their path are missing from the object.
+    The fields that exist in the object come first. The fields that exist only in the schema follow, ordered by how many
+    levels of their path are missing from the object.
     """
     roots = [field for field in _parts(EditedField((), schema, obj, False, 0)) if field.path[0] not in _NOT_EDITED]
     queues: list[deque[EditedField]] = [deque(roots), *(deque() for _ in range(_DEPTH))]

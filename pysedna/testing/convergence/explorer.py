@@ -39,8 +39,8 @@ _BLOCKED_ROLLBACK_ADVICE = 'If users are expected to delete the pod by hand, pas
 class Case(NamedTuple):
     """A generated scenario, and the states that its steps should lead to.
 
-    `equivalents` has one entry per step. Each entry is an object, and the state after the step must equal the state
-    that results from creating this object in a fresh cluster. An entry is None if its step is not checked in this way.
+    `equivalents` has one object per step. Creating that object in a fresh cluster must lead to the same state as the
+    step does. If a step is not checked in this way, its entry is None.
     """
 
     scenario: Scenario
@@ -175,7 +175,7 @@ class Explorer:
             coverage.fields_left_out.append(name)
 
     def _references(self, field: edits.EditedField) -> list[Any]:
-        """Return values for `field` that contain the name of one of the initial objects, such as a Secret.
+        """Return values for `field` that refer by name to one of the initial objects, such as a Secret.
 
         These values are needed for controllers that reject a reference to an object that does not exist.
         """
@@ -186,7 +186,7 @@ class Explorer:
     def _choose(
         self, base: Json, field: edits.EditedField, candidates: list[tuple[Any, Json]]
     ) -> tuple[Any, Json, ScenarioRun] | None:
-        """Choose the first of the edited objects in `candidates` that the controller accepts.
+        """Choose the first candidate that the controller accepts. Each candidate is an edited object.
 
         If the controller accepts none, choose the first object that the API server accepts. Return the field's value,
         the chosen object, and the run that created the object. Return None if the API server rejects all candidates.
@@ -248,8 +248,8 @@ class Explorer:
             return
         reason = [*map(describe_exception, step_record.errors), *step_record.unready.values()][0]
         # Most operators cannot handle very long names, and report this in the status. That alone is no reason to warn.
-        # Warn only if the CRD's maxLength allows a name of this length, or if the controller fails in some other way
-        # than by rejecting the name.
+        # Warn only in two cases: the CRD's maxLength allows a name of this length, or the controller fails for another
+        # reason than rejecting the name.
         allowed = TerminalError if limit else (TerminalError, InvalidError)
         is_rejected = all(isinstance(error, allowed) for error in step_record.errors)
         if is_rejected and (step_record.errors or not limit):
@@ -288,7 +288,7 @@ class Explorer:
     def _change_inputs(self, base: Json, inputs: Sequence[tuple[Json, Json]], share: float) -> None:
         """Play scenarios that create `base` and then delete or edit one of the initial objects in `inputs`.
 
-        :param share: a fraction of the budget. No further scenario is started once that much has been spent in total.
+        :param share: a fraction of the budget. Once all runs together have used this fraction, no new scenario starts.
         """
         search, coverage = self._search, self._search.coverage
         for name, change, undo, tolerated in _input_changes(inputs):

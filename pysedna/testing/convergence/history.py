@@ -26,7 +26,7 @@ _OF_THE_PRESENT = (("status", "phase"), ("status", "state"), ("status", "observe
 def without_records(
     expected: StepRecord, actual: StepRecord, records: set[Path], earlier: StepRecord | None = None
 ) -> states.State:
-    """Return the state of `actual`, with each field that records past events replaced by its value in `expected`.
+    """Return the state of `actual`, but take the fields that record past events from `expected`.
 
     :param records: the fields that are already known to record past events.
     :param earlier: the step before an edit. If it is given, further fields that seem to record past events are detected
@@ -68,7 +68,7 @@ def without_records(
 
 def _may_be_record(obj: Any, keys: Path, usual: Any) -> bool:
     if keys[:2] == _CONDITIONS and usual is not None and keys[3:] in ((), ("status",)):
-        return False  # an expected condition that is missing or has a different status is a real difference
+        return False  # if an expected condition is missing or has another status, the difference is real
     if keys[0] == "status":
         return keys not in _OF_THE_PRESENT and (obj["apiVersion"], obj["kind"]) not in BUILT_IN
     return keys[:2] in _SECTIONS

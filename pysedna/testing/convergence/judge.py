@@ -16,8 +16,8 @@ from pysedna.testing.convergence.scenario import ScenarioRun, StepRecord
 _CONTEXT = 8
 # After these faults, a controller may legitimately have to replace objects.
 _DISTURBANCES = ("recreate", "delete-child", "edit-child")
-# These faults do not touch any pod, and the controller still sees the changes of every step. They therefore do not
-# excuse a pod that runs with an outdated ConfigMap or Secret.
+# These faults do not touch any pod, and the controller still sees the changes of every step. Even after one of these
+# faults, it is therefore an error if a pod runs with an outdated ConfigMap or Secret.
 _SHORT_FAULTS = {"crash", "overtake", "rejected", "lost-response", "conflict"}
 
 
@@ -118,8 +118,8 @@ def _damage(run: ScenarioRun, reference: ScenarioRun, step: int, random: Collect
         if name in present and not may_repeat:
             return f"{name} was deleted, unlike in the run without faults, and was created again without its data"
     if mine[-1].is_restored and run.scenario.external is not None:
-        # A restore from a backup changes all UIDs. Generated values may then change too, because they may be IDs that
-        # a system outside the cluster derives from a UID.
+        # A restore from a backup changes all UIDs. A system outside the cluster may derive its IDs from these UIDs, so
+        # generated values are allowed to change too.
         return None
     random = [(name, path) for name, path in random if name in present]
     for name, path in _overwritten(mine, random) - _overwritten(theirs, random):

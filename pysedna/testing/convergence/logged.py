@@ -1,4 +1,4 @@
-"""Intercepts the log of a run, to see the exceptions that the library or the user's code catches and only logs."""
+"""Intercepts the log of a run. This reveals exceptions that the library or the user's code catches and only logs."""
 
 from __future__ import annotations
 

@@ -113,7 +113,7 @@ class StepRecord:
     inputs: list[str] = field(default_factory=list)
     """The changes that the step function itself made, as opposed to the controllers' reactions."""
     trace: set[str] = field(default_factory=set)
-    """The step's own changes, the tested controllers' writes, and the creations and deletions by the cluster itself."""
+    """The changes made by the step and by the tested controllers, and the cluster's own creations and deletions."""
     versions: list[Json] = field(default_factory=list)
     deleted: list[str] = field(default_factory=list)
     """The objects that a controller deleted during the step."""
@@ -130,13 +130,13 @@ class StepRecord:
     kept: set[str] = field(default_factory=set)
     """The objects that are meant to remain even when they are no longer needed."""
     shared: set[str] = field(default_factory=set)
-    """The ownerless objects that remain after the last reconciled object was deleted, and that seem to be shared."""
+    """The ownerless objects that seem to be shared. They remained after the last reconciled object was deleted."""
     written_once: set[str] = field(default_factory=set)
     ready: set[str] = field(default_factory=set)
     unready: dict[str, str] = field(default_factory=dict)
     """The objects that are not ready, each with the reason."""
     stale: set[tuple[str, str]] = field(default_factory=set)
-    """Pairs of a pod and a ConfigMap or Secret that has changed since the pod started."""
+    """Pairs of a pod and a ConfigMap or Secret. In each pair, the ConfigMap or Secret changed after the pod started."""
     blocking: dict[str, bool] = field(default_factory=dict)
     """The pods that block a StatefulSet's rollout. The value says whether the pod is unschedulable."""
 
@@ -167,7 +167,7 @@ class ScenarioRun:
     possible: dict[Fault, str] = field(default_factory=dict)
     """Every fault that could have been injected, mapped to a description of the place where it would occur.
 
-    An example of a place is a write together with the line of code that sends it. The same place has the same
+    For example, a description can name a write and the line of code that sends the write. A place has the same
     description in all steps and scenarios.
     """
     violation: Violation | None = None

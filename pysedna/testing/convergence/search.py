@@ -17,9 +17,9 @@ from pysedna.testing.convergence.simulation import play
 
 _COMBINED_FAULTS = 4
 _DELETIONS = ("orphan", "foreground")
-# Most faults are injected into the same write again in each step that has a different set of writes; see `_context`.
-# To save runs, these two faults are repeated less often. To the controller, they look like the faults "rejected" and
-# "crash" at first, and those faults are already injected in every such step.
+# Most faults are injected into the same write several times: once for each distinct set of writes that a step with this
+# write makes (see `_context`). To save runs, the two faults below are repeated less often. At first, the controller
+# cannot tell them from the faults "rejected" and "crash", which already cover all those steps.
 _LATE_WRITES = ("late-write", "old-leader")
 # If the controller uses `random`, the run without faults is repeated this many times to find the values that vary. The
 # number is high enough to detect even a random choice between two values.
@@ -52,7 +52,7 @@ class Search:
         self.coverage = Coverage()
         self.budget, self.spent = budget, 0
         self.warnings: dict[str, str] = {}
-        """The warnings to issue, keyed by the field, check or line of code concerned, so that none is repeated."""
+        """The warnings to issue. To avoid repeats, each is keyed by its subject: a field, check or line of code."""
         self.records: set[history.Path] = set()
         """The fields that seem to record past events, and are therefore not compared."""
         self.references: list[Reference] = []
@@ -91,7 +91,7 @@ class Search:
         return reference
 
     def calibrate(self, reference: Reference) -> None:
-        """Repeat a run without faults to learn which values vary by chance, using other times, UIDs and seeds."""
+        """Repeat a fault-free run with other times, UIDs and seeds, to learn which values vary by chance."""
         if reference.is_calibrated:
             return
         reference.is_calibrated = True
@@ -115,7 +115,7 @@ class Search:
             _generalize(run, used)
 
     def judge(self, run: ScenarioRun, reference: Reference) -> AssertionError | None:
-        """Compare a faulty run with the fault-free `reference`. Return the failure, or None if the run passes."""
+        """Compare a run that had faults with the fault-free `reference`. Return the failure, or None if it passes."""
         self.calibrate(reference)
         self.coverage.faults.update(fault.name for fault in run.faults[:1])
         problem = problem_of(run, reference.run, reference.random, self.records)

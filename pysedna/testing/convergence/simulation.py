@@ -40,11 +40,11 @@ from pysedna.testing.convergence.world import Record, SimulatedClock, World
 from pysedna.testing.fake.client import FakeClient
 
 _EPOCH = 1_767_225_600  # 2026-01-01, the creation time of a fake client's initial objects
-# The number of seconds by which a run with `shifted=True` starts later. The hour, minute and second all change.
+# With `shifted=True`, a run starts this many seconds later. The offset changes the hour, the minute and the second.
 _SHIFT = 3661
 _LAG_SECONDS = 2.0
-# A lagging cache catches up after this many reconciles of one key. A controller that keeps reconciling only while its
-# cache is stale therefore does not fail the check.
+# A lagging cache catches up after this many reconciles of one key. A controller may keep reconciling for as long as its
+# cache is stale, and this limit keeps such a controller from failing the check.
 _LAG_RECONCILES = 5
 _TICK = 0.001  # the simulated duration of a reconcile, in seconds
 _RECONCILES_PER_KEY = 200  # if one key is reconciled more often than this in one step, the controller does not converge
@@ -95,7 +95,7 @@ def play(
 
     :param shifted: whether to use different times, UIDs, resource versions and generated names than a normal run.
     :param used: whether to play the steps once beforehand and delete their objects. The actual run then starts with a
-        fresh cluster, but with systems outside the cluster that have been used before.
+        fresh cluster, but the systems outside the cluster keep their state from the earlier run.
     :param silent: whether to suppress all log messages.
     """
     with time_machine.travel(_EPOCH + _SHIFT * shifted, tick=False) as traveller, ExitStack() as stack:
@@ -235,8 +235,9 @@ class _Simulation:
     def _idle_time(self) -> float:
         """Return how many seconds to let pass before a step.
 
-        The result is 0 if one of the controller's timers could fire during the pauses. This run is compared with a run
-        that only creates the object and has no pauses, so a timer that fired would make the two states differ.
+        The result is 0 if one of the controller's timers could fire during the pauses between steps. This run is
+        compared with a run that only creates the object and has no pauses. If a timer fired here, the final states of
+        the two runs would differ.
         """
         scenario, is_at_rest = self._scenario, self._run.step_records[-2].state is not None
         has_timer = self._process.next_due() < self._clock.now() + scenario.quiet * (len(scenario.steps) + 1)
@@ -410,7 +411,7 @@ class _Simulation:
         return any(reference["uid"] == owner.metadata["uid"] for reference in references)
 
     def _primaries(self) -> list[Record]:
-        """Return the objects that the user created and whose kind is reconciled by one of the controllers."""
+        """Return the objects that the user created, if one of the controllers reconciles their kind."""
         kinds = {controller.kind for controller in self._process.controllers}
         return [
             record
@@ -490,7 +491,7 @@ class _Simulation:
             self._restart()
 
     def _delete_kept_children(self, owner_uid: str) -> None:
-        """Act as a user, and delete the children of a deleted owner that `apply_children` has kept as a precaution."""
+        """Act as a user, and delete the children that `apply_children` kept as a precaution for a deleted owner."""
         for record in [*self._world.records.values()]:
             is_child = record.metadata.get("annotations", {}).get(OWNER_UID) == owner_uid
             if is_child and not record.owned and self._world.has(record) and not survey.outlives(record):
@@ -559,7 +560,8 @@ class _Simulation:
         if self._inject("rejected", number):
             raise ServiceUnavailableError("the server is shutting down")
         # The "old-leader" fault stalls the leader during this write, while another replica takes over. Simulate the
-        # takeover as a crash and restart, because the old leader's lease check would block its further requests anyway.
+        # takeover as a crash and restart. That is equivalent, because a leader that has lost its lease sends no further
+        # requests.
         if self._inject("old-leader", number):
             self._delay(request, min(self._step + 1, len(self._scenario.steps)))
             raise Crash

@@ -27,8 +27,8 @@ def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> No
         if obj["kind"] == "PersistentVolumeClaim":
             is_kept = record.key.name not in mounted
         else:
-            # If an object has no owner, and comes from neither the tested controllers nor the user, then some other
-            # controller made it.
+            # If an object has no owner, and neither the tested controllers nor the user created it, then some other
+            # controller must have created it.
             is_loose = not (record.creator or record.manifest or record.owned)
             is_kept = is_loose or workloads.has_finished(obj) or _retention(record) is not Retention.PRUNE
         if is_kept or title in step_record.shared:
@@ -60,8 +60,8 @@ def outlives(child: Record) -> bool:
 def names_an_owner(child: Record, step_records: Sequence[StepRecord]) -> bool:
     """Return whether the child seems to belong to a specific owner.
 
-    This is the case if the child's name, labels or annotations contain the name or UID of an object of the kind that
-    the child's controller reconciles.
+    This is the case if the child's name, labels or annotations contain the name or UID of a possible owner. A possible
+    owner is any object of the kind that the child's controller reconciles.
     """
     versions = [obj for step_record in step_records for obj in step_record.versions]
     owners = [obj for obj in versions if child.creator and (obj["apiVersion"], obj["kind"]) == child.creator.kind]

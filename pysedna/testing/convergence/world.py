@@ -126,7 +126,7 @@ class World:
         self.records: dict[str, Record] = {}
         """The record of each existing object by UID, in the order of creation."""
         self.deleted_kinds: set[tuple[str, str]] = set()
-        """The kinds of which the user has deleted an object."""
+        """The kinds of the objects that the user has deleted."""
         self.reactions = 0
         """How often the scenario's steps have acted like a controller.
 
@@ -228,7 +228,7 @@ class World:
         return {title(obj): obj.get("data") for obj in self.objects() if used and title(obj) in used}
 
     def stale_pods(self) -> Iterator[tuple[str, str]]:
-        """Yield a pair for each running pod and each ConfigMap or Secret that has changed since the pod read it.
+        """Yield a pair whenever a running pod uses a ConfigMap or Secret that has changed since the pod read it.
 
         The pair contains the pod and the changed object, both as "Kind/namespace/name".
         """
@@ -299,7 +299,7 @@ class World:
     def children(self, owner: Record | None = None) -> list[Record]:
         """Return the children that a controller should be able to restore, optionally only for one owner.
 
-        These are the objects that a controller created for an owner, and that the scenario's steps have not changed.
+        A child qualifies if a controller created it for an owner, and the scenario's steps have not changed it.
         """
         uids = self.records.keys() if owner is None else {owner.metadata["uid"]}
         return [
@@ -331,7 +331,7 @@ def _without_selector(obj: Json) -> Json:
 
 
 def _with_changes(base: Json, old: Json, new: Json) -> Json:
-    """Return a copy of `base` to which the differences between `old` and `new` have been applied."""
+    """Return a copy of `base` with the same changes that turned `old` into `new`."""
     result = {key: value for key, value in base.items() if key in new or key not in old}
     for key, value in new.items():
         if value != old.get(key):

@@ -176,7 +176,7 @@ def _definitions(kinds: list[tuple[str, str] | Mapping[str, Any]], objects: list
     """Return the CustomResourceDefinitions that a fake client must serve.
 
     The result contains the CustomResourceDefinitions found in `kinds` and `objects`. If these two lists mention a
-    custom kind without defining it, the result also contains a generated definition that accepts any field.
+    custom kind without defining it, a definition is generated for that kind. The generated schema accepts any field.
     """
     given = [kind for kind in kinds if not isinstance(kind, tuple)]
     given += [obj for obj in objects if _kind_of(obj)[1] == "CustomResourceDefinition" and "spec" in obj]

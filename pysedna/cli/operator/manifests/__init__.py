@@ -1,8 +1,8 @@
 """`pysedna manifests`: writes the kustomization that runs a controller in a cluster.
 
-The module `declarations` finds out what the controller needs. `objects` turns those declarations and the `options`
-into YAML, and `folder` writes the files. `reconcilers` warns about finalizers and children that a new release would
-leave behind.
+The module `declarations` finds out what the controller needs. The module `objects` turns those declarations and the
+command's options into YAML, and the module `folder` writes the files. The module `reconcilers` warns if a new release
+would leave finalizers or children behind.
 """
 
 import os
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pysedna.cli.operator.manifests.options import Options
 
 DEFAULT_FOLDER = "manifests"
-_MAX_ANNOTATION_BYTES = 256 * 1024  # larger CRDs need --server-side, as a client-side apply copies them to annotations
+_MAX_ANNOTATION_BYTES = 256 * 1024  # a larger CRD needs --server-side: client-side apply copies it into an annotation
 _FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CERTIFICATE-----")
 
@@ -122,7 +122,7 @@ def command(controller: ModuleLocation, output: Path | None, check: bool, **valu
 def generate(
     controller: ModuleLocation, target: Path, given: Mapping[str, Any]
 ) -> "tuple[dict[str, str], Declarations, Options]":
-    """Return the desired files of the folder `target`, and the declarations and options that they are generated from.
+    """Return the desired files of the folder `target`, together with the declarations and options behind these files.
 
     The options in `given` override the options that are saved in the folder.
     """

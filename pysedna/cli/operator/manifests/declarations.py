@@ -43,8 +43,9 @@ def declarations_of(module: ControllerModule, options: Options) -> Declarations:
 def crds_of(module: ControllerModule, name: str) -> list[Json]:
     """Return the CRDs that the controller module defines.
 
-    The module's `setup` function might need a cluster. To avoid that, `setup` is called only if the module has CRDs
-    outside the variable `CRD`, because those CRDs could turn out to be children of a reconciler.
+    The module's `setup` function might need a cluster, so this function avoids calling it. `setup` is called only if
+    the module has CRDs outside the variable `CRD`. Such a CRD might be a child that a reconciler creates, and only
+    `setup` reveals whether it is.
     """
     manager = offline_manager(name)
     if "setup" in module.variables and own_crds(module.variables, manager) != crds_in(module.variables.get("CRD")):
@@ -71,9 +72,9 @@ def _without_version(kind: Kind) -> str:
 
 
 def _finalized(manager: Manager, crds: Sequence[Json], permissions: Sequence[Permission]) -> list[GroupResource]:
-    """Return the reconciled kinds in `crds` whose objects may get a finalizer.
+    """Return the kinds in `crds` that the manager reconciles and may add a finalizer to.
 
-    Adding a finalizer needs the patch or update permission, so only kinds with such a permission are returned.
+    Adding a finalizer needs the patch or update permission, so a kind is returned only if `permissions` grants either.
     """
     resources, defined = Resources(crds), {crd["metadata"]["name"] for crd in crds}
     changed = {f"{each.resource}.{each.api_group}" for each in permissions if each.verb in ("patch", "update")}

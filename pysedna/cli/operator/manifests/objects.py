@@ -188,7 +188,7 @@ def _deployment(instance: Instance, declared: Declarations, options: Options) ->
     spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
     pod: Json = {
         "serviceAccountName": options.name,
-        # Enough time for the preStop hook, 30 s for the workers to finish, and sending the last events.
+        # This time covers the preStop hook, 30 s in which the workers finish, and the sending of the last events.
         "terminationGracePeriodSeconds": 45,
         "securityContext": {"runAsNonRoot": True, "runAsUser": 65532, "seccompProfile": {"type": "RuntimeDefault"}},
         "topologySpreadConstraints": [{**spread, "labelSelector": {"matchLabels": labels}}],

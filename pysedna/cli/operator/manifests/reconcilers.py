@@ -1,8 +1,8 @@
 """Records the reconcilers of a release, and warns about objects that the next release would abandon. Does no I/O.
 
-In the cluster, a reconciler is identified only by its name, which appears in its finalizer and in a label on its
-children. If a reconciler is renamed, the operator no longer finds the old finalizers and children. If a kind is removed
-from `owns`, the operator no longer looks for children of that kind.
+In the cluster, a reconciler is identified only by its name. The name appears in the reconciler's finalizer and in a
+label on its children. If a reconciler is renamed, the operator no longer finds the old finalizers and children. If a
+kind is removed from the reconciler's argument `owns`, the operator no longer looks for children of that kind.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -14,7 +14,7 @@ from informers import YAMLError, yaml
 RECONCILERS_FILE = "reconcilers.yaml"
 
 Owned = Mapping[str, Sequence[str]]
-"""Maps the name of each reconciler to the kinds in its `owns`. Kinds have no version, as in "Deployment.apps"."""
+"""Maps the name of each reconciler to the kinds that it owns. Kinds have no version, as in "Deployment.apps"."""
 
 
 def to_yaml(owned: Owned) -> str:
@@ -24,7 +24,7 @@ def to_yaml(owned: Owned) -> str:
 
 
 def warnings(before: Mapping[str, str], after: Mapping[str, str]) -> Iterator[str]:
-    """Yield a warning for each reconciler or owned kind that the old generated files list but the new files do not."""
+    """Yield a warning for each reconciler or owned kind that is in the files `before` but not in the files `after`."""
     now = _read(after)
     for name, kinds in _read(before).items():
         if name not in now:

@@ -12,7 +12,7 @@ from lightkube.models import batch_v1, core_v1, meta_v1
 
 from informers import Json
 
-# Types that have only a few fields with generic names are left out, because unrelated objects would match them.
+# This list omits types that have only a few generically named fields, because unrelated objects would match them.
 _CANDIDATES: tuple[type[msgspec.Struct], ...] = (
     core_v1.PodTemplateSpec,
     core_v1.PodSpec,
@@ -37,7 +37,7 @@ _CANDIDATES: tuple[type[msgspec.Struct], ...] = (
     batch_v1.JobSpec,
     meta_v1.LabelSelector,
 )
-# These field names are too generic to identify a type. For example, an HTTP header with name and value is no EnvVar.
+# The field names below are too generic to identify a type. An HTTP header has a name and a value, but is not an EnvVar.
 _COMMON = {"key", "name", "operator", "value"}
 _SCALARS = {"string": str, "integer": int, "boolean": bool, "number": float}
 
@@ -60,7 +60,7 @@ def _resembles(schema: Json, cls: type) -> bool:
 def _fits(schema: Json, hint: Any) -> bool:
     members = _members(hint)
     if schema.get("x-kubernetes-int-or-string"):
-        return str in members  # lightkube types a quantity as str, which suffices because Go writes it as a string
+        return str in members  # lightkube declares a quantity as str; that suffices because Go writes it as a string
     first = members[0]
     if get_origin(first) is list:
         return schema.get("type") == "array" and _fits(schema.get("items", {}), get_args(first)[0])

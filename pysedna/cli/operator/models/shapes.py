@@ -1,7 +1,8 @@
 """Reduces the schemas of kinds to their structure, with one named definition per class. Does no I/O.
 
-Defaults and limits are removed, because the API server applies them. If a generated class had a default for a field,
-the operator would send that value in its writes, and the API server would record the operator as the field's owner.
+Default values and validation limits are removed, because the API server handles them. If a generated class had a
+default for a field, the operator would send that value in its writes. The API server would then record the operator as
+the field's owner.
 """
 
 import builtins
@@ -22,7 +23,7 @@ from pysedna.cli.operator.models.embedded import built_in_class
 _OPEN = "x-kubernetes-preserve-unknown-fields"
 _IMPORTED = {"Annotated", "Any", "CustomResource", "Literal", "Meta", "Struct", "UnsetType"}
 _WORD = re.compile(r"[A-Z]{2,}s(?![a-z])|IPv\d|[A-Z]+\d*(?![a-z])|[A-Z]?[a-z]+\d*|\d+")
-# A field with one of these names would shadow the type or function of that name for the later fields of its class.
+# A field must not have one of the names below. It would shadow a type or function that later fields of its class use.
 _HIDDEN = {"bool", "dict", "field", "float", "int", "list", "str"}
 _SINGULARS = (("ies$", "y"), ("(ss|ch|sh|x|tus|lias)es$", r"\1"), ("(?<!s|u|i)(?<!lia)(?<!Tl|Dn)s$", ""))
 
@@ -82,8 +83,8 @@ class _Class:
     def names(self) -> list[str]:
         """Return the possible names for this class.
 
-        Several fields of a schema can share one class. `_names` suggests class names for each of these fields, and
-        only the names that it suggests for all of them are returned.
+        Several fields of a schema can share one class. The function `_names` suggests class names for each of these
+        fields. A name is returned only if it was suggested for every field.
         """
         first, *others = map(_names, self.paths)
         return [name for name in first if all(name in other for other in others)]
@@ -121,7 +122,7 @@ class _Classes:
             return {"type": type_, "enum": values}
         if isinstance(schema.get("additionalProperties"), dict):
             return {"type": "object", "additionalProperties": self._element(schema["additionalProperties"], path)}
-        # Keep an object that allows unlisted fields as a dict, because a class would drop those fields.
+        # If an object allows fields that its schema does not list, keep it as a dict. A class would drop those fields.
         if not schema.get("properties") or schema.get(_OPEN) or schema.get("x-kubernetes-embedded-resource"):
             return {"type": type_} if type_ else {}
         if path[1:] != ("Status",) and (cls := built_in_class(schema)):

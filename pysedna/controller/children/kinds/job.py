@@ -37,7 +37,7 @@ class CompletedJob(NamedTuple):
 
 
 class JobRules(KindRules):
-    """Records completed Jobs in an owner annotation, never recreates them, and sets a Job's TTL only once recorded."""
+    """Records completed Jobs on the owner, and never recreates them. A Job gets its TTL only after it is recorded."""
 
     record_prefix = tracking.COMPLETED
 
@@ -64,15 +64,15 @@ class JobRules(KindRules):
     def next_write(self, child: Desired, stored: Object | None) -> Write | None:
         """Return the next write for a Job.
 
-        A Job that the owner's annotation lists as completed is not created again. An existing Job gets its
-        ttlSecondsAfterFinished only when its deletion can no longer make us run it a second time.
+        If the owner's annotation lists the Job as completed, the Job is not created again. An existing Job gets its
+        ttlSecondsAfterFinished only when we are sure that we would not run the Job again after its deletion.
         """
         if stored is None:
             return None if self._recorded(child) else super().next_write(child, None)
         return super().next_write(child, stored) or self._release_ttl(child, stored)
 
     def stand_in(self, child: Desired) -> Object | None:
-        """Return a Job with the status Complete in place of a completed Job that no longer exists."""
+        """Return a placeholder Job with the status Complete, if the real Job has completed and no longer exists."""
         if (completed := self._recorded(child)) is None:
             return child.read
         metadata = child.manifest["metadata"] | {"uid": completed.uid}

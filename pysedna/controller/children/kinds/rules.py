@@ -1,4 +1,4 @@
-"""`KindRules`: the hooks through which a kind of children can change how its objects are handled."""
+"""`KindRules`: hooks that customize how the children of one kind are handled."""
 
 from __future__ import annotations
 
@@ -54,12 +54,12 @@ class KindRules:
 
     @staticmethod
     def annotates_owner(owns: Owns) -> bool:
-        """Return whether children with the options `owns` make the reconciler write an annotation on their owner."""
+        """Return whether the reconciler annotates the owner if it has children of this kind with the options `owns`."""
         return False
 
     @staticmethod
     def other_requests(owns: Owns) -> list[OtherRequests]:
-        """Return the additional permissions needed in the namespaces of children with the options `owns`."""
+        """Return the extra permissions that children with the options `owns` require in their namespaces."""
         return []
 
     # One child
@@ -104,7 +104,7 @@ class KindRules:
         return ""
 
     def stand_in(self, child: Desired) -> Object | None:
-        """Return the object to show to the reconcile function for a missing child that `next_write` does not create."""
+        """Return a placeholder for the reconcile function if `next_write` does not create the missing `child`."""
         return child.read
 
     # The record: state that a kind keeps in an annotation of the owner

@@ -4,9 +4,9 @@ Secrets differ from other kinds in three ways:
 
 1. The server converts stringData to data. We do that conversion before the apply, so that we become the field manager
    of the keys that are stored.
-2. A Secret with ``update=False`` holds generated values. If it is deleted, we create it again with new values, and warn
-   about that. To tell a second creation from the first, even after a restart, an annotation of the owner records the
-   Secret's uid.
+2. A Secret with ``update=False`` holds generated values. If the Secret is deleted, we create it again with new values,
+   and warn the user. An annotation of the owner records the Secret's uid, so that we can recognize a second creation
+   even after a restart.
 3. The stored values of an immutable Secret may differ from its manifest. If the author has changed the manifest, the
    Secret has to be replaced. If a webhook has rewritten the values, we must not replace the Secret, because we would
    replace it again in every reconcile. For other kinds, digests of the last manifest tell these cases apart. For a

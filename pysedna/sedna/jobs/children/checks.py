@@ -5,9 +5,9 @@ wrote the job. The manager has to restrict the templates itself; see `docs/conce
 are derived from URLs are checked in the module `storage`.
 
 A worker on the host network occupies the ports that its containers declare (the API server copies them to `hostPort`).
-Such a worker also occupies the fixed port on which its type of worker listens (`Worker.port`). A worker that is not on
-the host network occupies only its `hostPort`s. Two pods that are pinned to one node and need the same port never run at
-the same time, because the kubelet rejects the second pod.
+Such a worker also occupies `Worker.port`, the fixed port on which all workers of its type listen. A worker that is not
+on the host network occupies only its `hostPort`s. Two pods that are pinned to one node and need the same port never run
+at the same time, because the kubelet rejects the second pod.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from pysedna.sedna.jobs.children.worker import Worker
 def check_access(
     job: Job[Any], workers: Iterable[Worker], host_paths: HostPaths, reserved_accounts: Collection[str]
 ) -> Problem | None:
-    """Return the problem of the first template that has a reserved service account or a forbidden host path."""
+    """Return a Problem for the first template that uses a reserved service account or a forbidden host path."""
     for worker in workers:
         spec = worker.template["spec"]
         # `serviceAccount` is deprecated, but the API server still accepts it.
@@ -51,7 +51,7 @@ def _host_paths(spec: Mapping[str, Any]) -> Iterator[str]:
 
 @dataclass(frozen=True, slots=True)
 class PortUser:
-    """A worker's name, its pod spec, and the fixed port on which its type of worker listens, if any."""
+    """A worker's name, its pod spec, and the fixed port, if any, on which all workers of its type listen."""
 
     name: str
     spec: Mapping[str, Any]

@@ -78,7 +78,7 @@ def _has_lost_its_cache(live: Object, desired: Mapping[str, Any]) -> bool:
 
 
 def adopt(live: Object, job: Job[Any], *, spec_hash: str, recreate: bool) -> dict[str, Any]:
-    """Return a Deployment that Sedna's Global Manager has created, with our spec hash added as an annotation.
+    """Return a copy of a Deployment from Sedna's Global Manager, with our spec hash added as an annotation.
 
     We normally put the hash in a label of the pod template, but adding that label would restart the pods.
     """
@@ -125,7 +125,7 @@ def replicas(live: Object) -> int:
 
 
 def max_unavailable(live: Object, replicas: int) -> int:
-    """Return how many pods a rolling update stops before a new pod is available, out of a total of `replicas`."""
+    """Return how many of `replicas` pods a rolling update stops without waiting for a new pod to become available."""
     limit = ((live["spec"].get("strategy") or {}).get("rollingUpdate") or {}).get("maxUnavailable", "25%")
     return replicas * int(limit.removesuffix("%")) // 100 if isinstance(limit, str) else int(limit)
 

@@ -1,9 +1,8 @@
 """Builds the *download pod*, which downloads the models and data of a worker, but does not run the worker.
 
-`reconcile.rollouts` says when such a pod is needed. The download pod reaches the storage in the same way as the worker:
-with the worker's network, service account and labels. The download pod has none of the worker's ports, devices or
-volumes, so it can run while the old worker is still using them.
-The functions here do no I/O.
+The module `reconcile.rollouts` decides when such a pod is needed. The download pod reaches the storage in the same way
+as the worker: with the worker's network, service account and labels. The download pod has none of the worker's ports,
+devices or volumes, so it can run while the old worker is still using them. The functions here do no I/O.
 """
 
 from __future__ import annotations

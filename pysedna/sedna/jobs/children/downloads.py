@@ -25,7 +25,7 @@ _SMALL = {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "1",
 
 
 def is_download(container: Mapping[str, Any]) -> bool:
-    """Return whether an init container, or its status, belongs to a download that the manager has added."""
+    """Return whether an init container is a download container that the manager added. Also accepts its status."""
     return container.get("name") == INITIALIZER or is_hub_download(container)
 
 
@@ -34,7 +34,7 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: st
 
     :param worker: the name under which the node's model cache keeps the worker's models (see `with_hub_settings`).
     """
-    # Copy from the container with the highest memory limit. A sidecar's limit might be too low for a download.
+    # Copy the settings of the container with the highest memory limit. A sidecar's limit may be too low for a download.
     main = max(
         pod_spec["containers"], key=lambda container: _amount(_field(container, "resources", "limits"), "memory")
     )
@@ -61,7 +61,7 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: st
 def with_small_resources(download: Mapping[str, Any]) -> dict[str, Any]:
     """Return a download container from `for_worker` with smaller CPU and memory requests and limits.
 
-    The smaller requests let a pod that only downloads fit on the node while the old worker is still running there.
+    With the smaller requests, a download pod fits on the node while the old worker is still running there.
     """
     limits = _field(download, "resources", "limits")
     given = {"requests": {**limits, **_field(download, "resources", "requests")}, "limits": limits}

@@ -13,8 +13,8 @@ from typing import Any
 from informers import LabelSelector, Object
 
 _SHARED_RESOURCES = ("cpu", "memory", "ephemeral-storage")
-# Volume types that two pods can use at once. Any other type may be a disk that only one pod or node can attach.
-# That includes every PersistentVolumeClaim, because the manager does not read the access modes of a claim.
+# Volume types that two pods can use at once. Any other type may be a disk that only one pod or node can attach. Every
+# PersistentVolumeClaim is treated as such a disk, because the manager does not read the access modes of a claim.
 _SHARED_VOLUMES = {
     *("configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "hostPath", "image", "nfs", "projected", "secret")
 }
@@ -40,7 +40,7 @@ def holds_exclusively(spec: Mapping[str, Any], labels: Mapping[str, str]) -> boo
 
 
 def lacks_room(pod: Object) -> bool:
-    """Return whether a pod cannot start because the node that it is pinned to lacks free resources.
+    """Return whether a pod is pinned to a node that has too few free resources to start the pod.
 
     Either the kubelet or the scheduler reports that in the pod's status.
     """

@@ -84,7 +84,7 @@ class HubDownloads:
 
 
 def is_hub_download(container: Mapping[str, Any]) -> bool:
-    """Return whether a container, or its status, belongs to a hub download that the manager has added."""
+    """Return whether a container is a hub download container that the manager added. Also accepts its status."""
     return str(container.get("name")).startswith(CONTAINER_PREFIX)
 
 
@@ -94,7 +94,7 @@ def uses_node_cache(pod_spec: Mapping[str, Any]) -> bool:
 
 
 def with_hub_settings(download: dict[str, Any], containers: Sequence[Mapping[str, Any]], worker: str) -> dict[str, Any]:
-    """Return a hub download container with the endpoint, certificate and proxy variables of the worker's `containers`.
+    """Return `download` with the endpoint, certificate and proxy variables copied from the worker's `containers`.
 
     :param worker: a name that identifies the worker, and is the same for all its pods. For each such name, the node's
         model cache keeps the revision of the model that was downloaded last.
@@ -114,7 +114,7 @@ def downloaded_commits(pod: Object) -> dict[str, Report]:
 
 
 def has_other_commit(pod: Object, manifest: Mapping[str, Any]) -> bool:
-    """Return whether a pod has downloaded a different commit than the URL in its desired manifest specifies.
+    """Return whether the commit that a pod has downloaded differs from the commit that `manifest` asks for.
 
     The first pods of a job each ask the hub which commit the branch points to. If the branch moves between their
     requests, the pods get different commits.

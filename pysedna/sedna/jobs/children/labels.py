@@ -4,8 +4,9 @@ The labels with the job's name, the job's UID and the worker's type are the same
 select the pods of a worker. We add a label with the *spec hash*, which is a hash of the parts of the job's spec that
 determine the child (see `spec_hash`). An annotation records the generation of the job for which the child was created.
 
-Ownership is determined by the controller reference, not by labels. A pod whose labels have the job's name but another
-UID may still be running for an earlier job of the same name. The controller waits for such pods and never changes them.
+Ownership is determined by the controller reference, not by labels. A pod may be labeled with the job's name but with
+another UID. Such a pod belongs to an earlier job of the same name, and may still be running. The controller waits for
+such pods to stop, and never changes them.
 
 The spec hash is computed from canonical JSON with defaults filled in. It does not change when fields are reordered, set
 to null, or explicitly set to their defaults. The labels and the status of the job are not hashed, so changing them does

@@ -17,7 +17,7 @@ _SERVICE = re.compile(r"[a-z]([-a-z0-9]*[a-z0-9])?")
 
 
 def pod_name(job: str, worker_type: str, index: int, attempt: int = 0) -> str:
-    """Return the name of a worker's pod. `attempt` is the number of this worker's pods that have failed before."""
+    """Return the name of a worker's pod. `attempt` counts the earlier pods of this worker that have failed."""
     return f"{job}-{worker_type}-{index}" + (f"-{attempt}" if attempt else "")
 
 
@@ -31,7 +31,7 @@ def deployment_name(service: str, worker_type: str, index: int | None = None) ->
     """Return the name of the Deployment that runs one worker of a service.
 
     A worker has an index if there can be several workers of its type. Upstream Sedna runs such workers as pods without
-    a Deployment. We choose the names of their Deployments so that the pod names have the same prefix as upstream.
+    a Deployment. We use Deployments, and name them so that the names of their pods have the same prefix as upstream.
     """
     return f"{service}-deployment-{worker_type}" if index is None else f"{service}-{worker_type}-{index}"
 

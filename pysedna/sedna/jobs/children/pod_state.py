@@ -17,7 +17,7 @@ from pysedna.sedna.jobs.children.problems import Problem
 
 # The control plane sets the condition DisruptionTarget with one of these reasons when it is about to delete a pod.
 _DELETIONS = ("DeletionByPodGC", "DeletionByTaintManager", "EvictionByEvictionAPI", "PreemptionByScheduler")
-# A pod that its kubelet has stopped has one of these values in status.reason. Not all kubelets set DisruptionTarget.
+# The values of `status.reason` for a pod that the kubelet has stopped. Not all kubelets set DisruptionTarget.
 _TERMINATIONS = ("Evicted", "Preempting", "Terminated", "Shutdown", "NodeShutdown", "DeadlineExceeded")
 
 

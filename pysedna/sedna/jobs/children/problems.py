@@ -1,4 +1,4 @@
-"""Problems that keep the workers of a job from running. Each has a reason for programs and a message for people.
+"""Problems that keep the workers of a job from running. Each has a machine-readable reason and a message.
 
 A problem is returned, not raised. It is reported as a condition and an event of the job.
 """
@@ -43,7 +43,7 @@ AUTOSCALING_UNAVAILABLE = "AutoscalingUnavailable"
 class Problem:
     """Something that keeps the workers of a job from running.
 
-    `reason` is a single word for programs, such as "ModelNotFound". `message` says what is wrong and what to change.
+    `reason` is a machine-readable word, such as "ModelNotFound". `message` says what is wrong and what to change.
     """
 
     reason: str
@@ -76,9 +76,9 @@ def of_failed_write(write: FailedWrite) -> Problem | None:
 
 
 def no_autoscaling(names: Iterable[str]) -> Problem | None:
-    """Return the problem that the named autoscalers cannot be created, or None if `names` is empty.
+    """Return a Problem which says that the autoscalers in `names` cannot be created, or None if `names` is empty.
 
-    Call this function for the desired autoscalers if the cluster does not serve autoscaling/v2.
+    If the cluster does not serve autoscaling/v2, call this function with the names of the desired autoscalers.
     """
     detail = "the cluster does not serve autoscaling/v2; remove hpa"
     return combine(Problem(AUTOSCALING_UNAVAILABLE, f"cannot create {name}: {detail}") for name in names)

@@ -106,7 +106,7 @@ def read_dataset(obj: Object) -> Dataset | Problem:
 def storage_of(inputs: Sequence[Input], found: ResolvedReferences) -> Storage | Problem:
     """Return the volumes, mounts, variables and init containers with which a pod gets its inputs.
 
-    If any Model, Dataset or Secret is unusable, return one Problem that covers all the unusable objects instead.
+    If any Model, Dataset or Secret is unusable, return a Problem instead. That Problem lists all the unusable objects.
     """
     sources = [_source(input_, found) for input_ in inputs]
     wrong = [source for source in sources if isinstance(source, Problem)]

@@ -7,8 +7,8 @@ the worker unchanged.
 
 This module is safer than upstream in several ways:
 
-- Only allowed host paths are mounted. As in upstream, we normally mount the parent directory of a path. But only the
-  path itself is mounted if it ends with a slash, or if its parent is not allowed (such as `/`, the parent of `/model`).
+- Only allowed host paths are mounted. As in upstream, we normally mount the parent directory of a path. We mount the
+  path itself instead if the path ends with a slash, or if its parent is not allowed (such as `/` for `/model`).
 - Volume names contain a hash of the path, so the names are unique. Each path is mounted only once.
 - S3 access keys stay in their Secret and do not appear in the pod spec.
 """

@@ -1,7 +1,7 @@
 """The types with which a kind of job describes its workers.
 
-Each kind of job has a function that lists the workers of a job, which is called once per reconcile. Everything else is
-computed from that list: names, manifests, references to Models and Datasets, checks, and finally the status.
+Each kind of job has a function that lists the workers of a job. That function is called once per reconcile. Everything
+else is computed from the list: names, manifests, references to Models and Datasets, checks, and finally the status.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ class Input:
     """A Model, a Dataset or a URL that a worker reads or writes.
 
     `variable` is the environment variable that tells the worker the location. If several inputs have the same variable,
-    its value lists all their locations. `secret` is the name of the Secret with the credentials for the URL. A Model or
-    Dataset has its own URL and Secret, which `url` and `secret` override. With `download`, the data is downloaded
-    before the worker starts. `download="index"` means that the URL points to a file that lists what to download.
+    its value lists all their locations. `secret` is the name of the Secret with the credentials for the URL. For a
+    Model or Dataset, `url` and `secret` override the object's own URL and Secret. With `download`, the data is
+    downloaded before the worker starts. `download="index"` means that the URL points to a list of files to download.
     """
 
     variable: str
@@ -52,7 +52,7 @@ class Worker:
     :param host_network: use the network of the node, whatever the template says.
     :param independent: do not replace this worker's pod when another worker of the job changes.
     :param must_succeed: the job is complete when all workers that have this flag have succeeded.
-    :param adoptable: whether a pod that Sedna's Global Manager has started for this worker is allowed to keep running.
+    :param adoptable: whether to keep this worker's existing pod if Sedna's Global Manager has started that pod.
     :param shape: any additional values from the spec. When these values change, the worker is replaced. A change of
         the template or of the inputs always replaces the worker. A change of `environment` does not, so that a new
         version of the manager can set different variables without restarting workers.

@@ -22,7 +22,7 @@ LearningSpec: TypeAlias = IncrementalLearningJobSpec | LifelongLearningJobSpec
 
 
 def check(job: Job[Any]) -> Problem | None:
-    """Find mistakes in the spec that decoding it does not detect."""
+    """Find mistakes in a spec that was decoded successfully."""
     spec: LearningSpec = job.spec
     output = spec.output_dir
     if not re.match(r"/+[^/]|s3://[^/]", output):
@@ -74,7 +74,7 @@ def _check_locations(spec: LearningSpec, dataset: Dataset, found: ResolvedRefere
                 targets[field] = model.spec.url
     for field, url in targets.items():
         if url.lower().startswith(("http://", "https://")):
-            continue  # allowed, because workers can read a Model over HTTP; only deploying a new model there fails
+            continue  # workers can read a Model over HTTP, so allow the URL; only deploying a new model to it fails
         if obstacle := check_location(url, spec.credential_name):
             return _invalid(field, obstacle)
         if url.startswith("/") and PurePosixPath(url).is_relative_to(dataset.spec.url):
@@ -85,7 +85,7 @@ def _check_locations(spec: LearningSpec, dataset: Dataset, found: ResolvedRefere
 def check_upload(job: Job[Any], found: ResolvedReferences) -> Problem | None:
     """Return a problem if the job will never start training because of a bug in Sedna's local controller.
 
-    The bug affects a txt Dataset on the node's disk in a job whose `outputDir` is in S3. The local controller
+    The bug occurs if a txt Dataset is on the node's disk and the job's `outputDir` is in S3. The local controller
     normalizes the upload URL of the samples as if it were a path, which turns `s3://bucket` into `s3:/bucket`. The
     upload then fails, and the local controller does not report the failure. The job is still sent to the node, because
     a local controller in which the bug is fixed can run the job.
@@ -107,8 +107,8 @@ def check_upload(job: Job[Any], found: ResolvedReferences) -> Problem | None:
 def check_results(job: Job[Any], found: ResolvedReferences) -> str:
     """Return why the training or evaluation result of the current round is unusable, or "" if all results are usable.
 
-    The result of a finished stage is checked again in the later stages of the round. The job may have been moved past
-    that stage by a different manager, which accepted the result.
+    The result of a finished stage is checked again in the later stages of the round. This is needed because a different
+    manager may have accepted an unusable result and moved the job to the next stage.
     """
     stage, type = state(job.conditions)
     if type == stages.FAILED or (stage, type) == (stages.DEPLOY, stages.COMPLETED):

@@ -1,9 +1,9 @@
 """Tells local controllers about learning jobs, and notices when they do not answer.
 
 The local controller on the node of the Dataset starts the stages (Train, Eval and Deploy). That local controller gets
-the job with its Dataset and its Models. The local controllers on the nodes of other workers only relay reports. To
-*claim* an object for a node means to tell the EdgeSink, which delivers objects to nodes, that the node must have the
-object.
+the job with its Dataset and its Models. The local controllers on the nodes of other workers only relay reports. The
+EdgeSink delivers objects to nodes. To *claim* an object for a node means to tell the EdgeSink that the node must have
+the object.
 
 The timeout for a node's answer runs only while an answer could arrive. The node must be connected and must have
 received the job. The manager must be running and able to reach the API server. After any interruption, the timeout
@@ -47,10 +47,10 @@ from pysedna.sedna.jobs.reconcile.watches import ByJob, watches_of
 # How long to wait for a local controller to start a stage. It normally answers within 10 s. It needs up to 35 s if it
 # must first collect the samples again (see `EdgeObject.replay`).
 ANSWER_SECONDS = 90.0
-HOT_UPDATE_SECONDS = 600.0  # how long a running inference worker is given to load a new model that it has noticed
+HOT_UPDATE_SECONDS = 600.0  # how long a running inference worker may take to load a new model after noticing it
 RESULT_SECONDS = 60.0  # how long we wait for a worker's result after the worker's pod has succeeded
-# The interval between checks for a node's answer. If two checks are at least twice as far apart, the manager was
-# interrupted, and the timeout for the answer starts again.
+# The interval between checks for a node's answer. If twice this time or more passes between two checks, we assume that
+# the manager was interrupted, and the timeout for the answer starts again.
 CHECK_SECONDS = 15.0
 
 
@@ -70,7 +70,7 @@ class _ExpectedReport:
 
 @dataclass(frozen=True, slots=True)
 class _Timer:
-    """When the manager's uninterrupted wait for an answer started, and when the manager last checked for the answer."""
+    """The start time of the manager's current wait for a node's answer, and the time of its last check for it."""
 
     expected: _ExpectedReport
     started: float
@@ -80,7 +80,7 @@ class _Timer:
 def add_learning_controllers(
     manager: Manager, kind: JobKind[Any], *, options: JobOptions | None, sink: EdgeSink | None
 ) -> Controller:
-    """Add the job controller of a kind to a manager. With a `sink`, also add a controller that sends jobs to nodes."""
+    """Add the controller for one kind of learning job. With a `sink`, add a second one that sends jobs to nodes."""
     controller = add_job_controller(manager, kind, options=options, sink=None)
     manager.permit(MODEL, "patch", subresource="status")  # to update the metrics when a job deploys a new model
     if sink is None:
@@ -119,8 +119,8 @@ class LearningClaims:
         and the timeout for a node's answer does not run.
         """
         seen = Object.from_dict(obj)
-        # Remove the timer of the wait for a node's answer. Only `_expect` stores it again, so any earlier return from
-        # this method resets the timer.
+        # Remove the timer that measures the wait for a node's answer. Only `_expect` stores the timer again, so the
+        # timer is reset if this method returns before it calls `_expect`.
         timer = self._timers.pop(seen.key, None)
         if is_paused and obj["status"].get("observedGeneration") != seen.generation:
             return None
@@ -205,7 +205,7 @@ class LearningClaims:
         return next((pod for pod in here if labels.worker_of(pod.labels, job.kind) == (type, "0")), None)
 
     def _expected_report(self, job: Job[Any], dataset: Any) -> _ExpectedReport | None:
-        """Return the report that the job is waiting for, or None if it is not waiting for a report with a timeout."""
+        """Return the report that the job is waiting for, or None if no report is due within a time limit."""
         stage, type = state(job.conditions)
         if type == stages.WAITING and stage != stages.TRAIN:
             return _ExpectedReport(dataset.spec.node_name, ANSWER_SECONDS)
@@ -229,9 +229,9 @@ class LearningClaims:
             return Result(requeue_after=CHECK_SECONDS)
         started = now
         if timer is not None and timer.expected == expected:
-            # Check that the API server is reachable. If it is not, the node's answer may already have arrived and only
-            # be waiting to be written to the status, so the stage must not fail. This request then raises an exception,
-            # which resets the timer.
+            # Check that the API server is reachable. During an outage, the node's answer may have arrived but cannot be
+            # written to the status, so the stage must not fail. In that case, the following request raises an
+            # exception, which resets the timer.
             context.client.resource(self._kind.resource).get(key)
             if self._clock.now() - timer.checked < 2 * CHECK_SECONDS:
                 started = max(timer.started, delivered)
@@ -263,9 +263,10 @@ class LearningClaims:
 
 
 def _with_obstacle(conditions: Sequence[Condition], *, obstacle: str | None) -> Sequence[Condition]:
-    """Return the conditions with `obstacle`, which says why the job cannot be sent to a node, in the last condition.
+    """Return the conditions with `obstacle` as the message of the last condition.
 
-    If the job controller has already reported a problem of its own, that problem is kept.
+    `obstacle` says why the job cannot be sent to a node. If the job controller has already reported a problem of its
+    own, that problem is kept instead.
     """
     if conditions[-1].get("reason") not in (None, "", NOT_SENT, *WAITS):
         return conditions

@@ -1,4 +1,4 @@
-"""Converts the conditions that Sedna's Global Manager has written, so that a job continues from its current state.
+"""Converts conditions written by Sedna's Global Manager, so that a job can continue from its current state.
 
 Sedna's manager only ever appends conditions, and it does not count rounds or samples. We derive the number of the
 round from the last Train/Ready condition. The number of samples that earlier rounds have used exists only in the memory
@@ -87,7 +87,8 @@ def convert(snapshot: JobSnapshot, inputs: RoundInputs, pod: Object | None) -> C
     origin = {"dataset": inputs.dataset, "basis": inputs.basis, "models": base_models(conditions)}
     stores = {"store": inputs.store, "modelStore": inputs.store}
     added: dict[tuple[str, str], dict[str, Any]] = {
-        # `start` counts how often a round was started over. It is 1, because Sedna's manager has already started once.
+        # `start` counts how often a round was started over. It begins at 1 here, because Sedna's manager has already
+        # started the current round once.
         (TRAIN, WAITING): {**before, **origin, **stores, "start": 1, "failures": 0},
         (TRAIN, READY): {"samples": used},
         (TRAIN, STARTING): {"samples": used},
@@ -123,8 +124,8 @@ def _screen(
 def _compact(conditions: Sequence[Condition]) -> list[Condition]:
     """Keep the last condition of each stage and type.
 
-    A stage often has two Completed conditions: one from the worker's report, and one without data that is added when
-    the pod succeeds. In that case, the condition with the data is kept.
+    A stage often has two Completed conditions. The first comes from the worker's report and has data. The second is
+    added when the pod succeeds, and has no data. In that case, the condition with the data is kept.
     """
     kept: dict[tuple[str, str], Condition] = {}
     for condition in conditions:
@@ -135,7 +136,7 @@ def _compact(conditions: Sequence[Condition]) -> list[Condition]:
 
 
 def _resume(conditions: list[Condition], pod: Object | None, now: str) -> list[Condition]:
-    """Adjust the last condition of the current round in those states that Sedna's manager uses differently."""
+    """Correct the job's state if Sedna's manager uses that state differently than this manager does."""
     stage, type = state(conditions)
     due = _RESULT_DUE.get((stage, type))
     if due is not None and not models_of(newest(conditions, due, COMPLETED), "output"):
@@ -160,9 +161,9 @@ def _reads_input(pod: Object, ready: Condition) -> bool:
 def _smallest_round(job: Job[Any]) -> int:
     """Return the smallest number of new samples that triggers a training.
 
-    The current round has at least this many new samples. When the caller estimates how many samples earlier rounds have
-    used, it subtracts this number from the total. The newest samples thus count as unused, so the round's evaluation
-    gets them, and they trigger the round again if it fails.
+    The current round has at least this many new samples. To estimate how many samples earlier rounds have used, the
+    caller subtracts this number from the total. The newest samples thus count as unused. So the round's evaluation gets
+    those samples, and if the round fails, those samples trigger the round again.
     """
     threshold = max(0.0, job.spec.train_spec.trigger.condition.threshold)
     needed: float = (threshold + 1) / (job.spec.dataset.train_prob or 1)

@@ -53,9 +53,9 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_wor
 
 WAITING_FOR_SAMPLES, WAITING_FOR_NODE, DATASET_SHRUNK = "WaitingForSamples", "WaitingForNode", "DatasetShrunk"
 WAITS = (WAITING_FOR_SAMPLES, WAITING_FOR_NODE, DATASET_SHRUNK, AWAY_FROM_DATASET)
-"""The reasons that a job reports while nothing blocks its workers.
+"""The reasons with which a job reports that it is waiting, although nothing blocks its workers.
 
-If a job has one of these reasons and also a different problem, the status shows the different problem.
+These reasons have the lowest priority. If the job also has another problem, the status shows that problem instead.
 """
 
 
@@ -258,7 +258,7 @@ def _current_pod(snapshot: JobSnapshot) -> Object | None:
 
 
 def _failed_inference(due: Sequence[Workload], observed: Observed, now: str) -> tuple[list[Object], float | None]:
-    """Return the failed inference pods to replace now, and the seconds to wait if it is too early to replace them.
+    """Return the failed inference pods to replace now, and the seconds to wait if a replacement is not due yet.
 
     The kubelet restarts crashed containers, but it does not restart a pod that was evicted, so the controller has to
     replace such a pod. An inference pod should run forever, so any inference pod that has ended counts as failed.
@@ -303,7 +303,7 @@ def _revision(model: Model) -> str:
 
 
 def _mark_replaced_model(job: Job[Any], found: ResolvedReferences, inputs: RoundInputs) -> Sequence[Condition]:
-    """Return the conditions with a record of the Model that is being replaced, if the job is in Deploy/Ready.
+    """In the state Deploy/Ready, return the conditions with a record of the Model that is about to be overwritten.
 
     The record is the Model's current `_revision` (a hash of its UID and status), which `_model_status` needs later.
     """
@@ -323,7 +323,7 @@ def _model_status(job: Job[Any], found: ResolvedReferences) -> tuple[ObjectKey, 
     model, deployed = _deployed_model(job, found), newest(job.conditions, stages.DEPLOY, stages.READY)
     if model is None or deployed is None or data_of(deployed).get("replaces") != _revision(model):
         return None
-    # The report of the stage Deploy carries the metrics from training. Use the metrics of the preceding evaluation.
+    # The report of the Deploy stage has the metrics from training, so use the metrics from the evaluation instead.
     evaluation = newest(job.conditions[: job.conditions.index(deployed)], stages.EVAL, stages.COMPLETED)
     metrics = status_metrics(next(iter(models_of(evaluation, "output")), {}).get("metrics"))
     if not metrics:

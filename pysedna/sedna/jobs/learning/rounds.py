@@ -18,16 +18,16 @@ transitions:
 | Failed in any stage | the backoff has elapsed (see below) | Train/Waiting, in the same round |
 | any | the spec, the Dataset or a Model has changed | Train/Waiting, in the same round |
 
-If a round repeatedly fails because of unusable results, the backoff alone does not restart it. The round then also
-waits for new samples or for an edit of the spec.
+If a round repeatedly fails because of unusable results, it does not restart as soon as the backoff has elapsed. The
+round also waits for new samples or for an edit of the spec.
 
 All other transitions are caused by reports from the nodes (see `pysedna.sedna.edge.stages`). The local controller moves
 a stage from Waiting to Ready, and the workers report Completed. Whether a report is overdue depends on the connections
 to the nodes, so timeouts are handled in `edge_controller`.
 
-The data of the Train/Waiting condition records the starting point of the round: the number of earlier rounds, the
-samples that those rounds used, and the `models` that they produced. `start` counts how often the job has started a
-round over. The data also records the output directory of this round (`store`) and the directory with the earlier models
+The data of the Train/Waiting condition records the starting point of the round. It holds the number of earlier rounds,
+the samples that those rounds used, and the `models` that they produced. `start` counts how often the job has restarted
+a round. The data also records the output directory of this round (`store`) and the directory with the earlier models
 (`modelStore`), because `outputDir` in the spec may change later.
 """
 
@@ -172,8 +172,8 @@ def _prepare(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> 
     if stage == stages.DEPLOY:
         return put(conditions, stage, stages.RUNNING if inputs.hot_update else stages.COMPLETED, now)
     if stage == stages.TRAIN and inputs.basis and round_of(conditions[-1]) > _base(conditions).get("round", 0) + 1:
-        # The local controller reports a later round than the round that is due, so it has skipped a round. It took
-        # samples for the skipped training, and this training would lack those samples. So start the round over.
+        # The local controller reports a higher round number than expected, so it has skipped a round. The samples that
+        # it took for the skipped round would be missing from this training. So start the round over.
         return _start_over(conditions, inputs, now)
     data = data_of(conditions[-1])
     taken = {} if stage == stages.EVAL else {"samples": data.get("samples", inputs.samples)}

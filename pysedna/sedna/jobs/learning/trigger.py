@@ -12,7 +12,7 @@ DAY = 86400
 # needs up to 20 s, and we add a margin.
 CHECK_SECONDS = 30
 _EQUAL = 1e-6
-_OPERATORS = {  # the operators that are true for a value below (-1), equal to (0) or above (1) the threshold
+_OPERATORS = {  # the operators that hold if the value is below (-1), equal to (0) or above (1) the threshold
     -1: ("<", "lt", "<=", "le", "!=", "ne"),
     0: ("=", "==", "eq", "<=", "le", ">=", "ge"),
     1: (">", "gt", ">=", "ge", "!=", "ne"),

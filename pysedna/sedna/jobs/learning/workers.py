@@ -20,7 +20,7 @@ INFERENCE = "inference"
 
 @dataclass(frozen=True, slots=True)
 class StageInputs:
-    """The inputs that the local controller has prepared for a stage. All fields are empty until it has done so.
+    """The inputs that the local controller has prepared for a stage. Until they are prepared, all fields are empty.
 
     - `models`: the URLs of the models to start from, or to compare.
     - `data`: the URL of a file with the samples.

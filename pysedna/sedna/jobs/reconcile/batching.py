@@ -1,4 +1,4 @@
-"""Decides after which watch events a job's reconcile may be delayed. The functions here do no I/O.
+"""Decides whether the reconcile of a job may be delayed after a watch event. The functions here do no I/O.
 
 When several workers start together, the delay lets one reconcile handle all their events with a single status write.
 
@@ -38,8 +38,8 @@ def _is_progress(old: Object | None, new: Object, job: Object, lifecycle: Lifecy
     if old is not None and _metadata(old) != _metadata(new):
         return False
     if new.kind == POD.kind:
-        # Two changes of a pod must be handled at once. A container restart counts towards backoffLimit. And when the
-        # pod is bound to a node, the job must be sent to the local controller of that node.
+        # Two kinds of pod changes must be handled at once. The first is a container restart, which counts towards
+        # backoffLimit. The second is the binding to a node, because that node's local controller then needs the job.
         return is_active(new) and (old is None or (restarts(old), node_name(old)) == (restarts(new), node_name(new)))
     if new.kind == DEPLOYMENT.kind:
         # If the Deployment belongs to an older generation of the job, our update of the Deployment may have failed with

@@ -65,7 +65,7 @@ class StatusChange:
 def update_status(
     context: Context, recorder: EventRecorder, seen: Object, compute: Callable[[Mapping[str, Any]], StatusChange]
 ) -> None:
-    """Call `compute` with the latest status, write the change that it returns, and then record the change's events."""
+    """Call `compute` with the latest status, and write the returned StatusChange. Then record its events."""
     events: list[StatusEvent] = []
 
     def update(latest: dict[str, Any]) -> None:
@@ -109,7 +109,7 @@ def set_condition(
     message: str = "",
     observed_generation: int | None = None,
 ) -> list[Condition]:
-    """Return the conditions with the condition of the given type set, and with older conditions of that type removed.
+    """Return the conditions with one condition of the given type, which replaces all older conditions of that type.
 
     A long message is shortened.
     """
@@ -153,8 +153,8 @@ def report(conditions: Sequence[Condition], type: str, problem: Problem | None, 
 def status_message(message: str) -> str:
     """Return a message that is safe to store in a status: credentials are redacted, and the length is limited.
 
-    An error from the API server may quote a whole spec, and a message may contain such an error for each of many
-    workers. Without the limit, the status could become so large that the API server rejects it.
+    An error from the API server may quote a whole spec, and a message may contain one such error per worker. Without
+    the length limit, the status could become so large that the API server rejects it.
     """
     message = redact(message)
     return message if len(message) <= MESSAGE_LIMIT else message[: MESSAGE_LIMIT - 3] + "..."

@@ -104,7 +104,7 @@ def job_kinds(manager: Manager) -> list[JobKind[Any]]:
 
 
 def cached_jobs(manager: Manager) -> list[tuple[Object, list[Object]]]:
-    """Return each cached job of a manager's job controllers, together with the pods that are labeled with its name.
+    """Return each job in the caches of a manager's job controllers, with the pods that are labeled with the job's name.
 
     :param manager: a running manager. Until its caches have synced, the result is incomplete.
     """
@@ -112,7 +112,7 @@ def cached_jobs(manager: Manager) -> list[tuple[Object, list[Object]]]:
 
 
 def cached_pods(manager: Manager) -> list[Object]:
-    """Return the pods in the cache that the job controllers of a manager share, including pods of deleted jobs.
+    """Return all pods in the shared cache of a manager's job controllers, including the pods of deleted jobs.
 
     :param manager: a running manager. Without a job controller, the result is empty.
     """
@@ -165,7 +165,7 @@ class JobReconciler(Generic[S]):
         is_done = not (children.failed_writes or absent or failure)
         self._report(replace(snapshot, problem=problem), context, is_done=is_done)
         if failure is not None and failure is not earlier:
-            raise failure.write.error.with_traceback(None)  # for the log and the metrics
+            raise failure.write.error.with_traceback(None)  # raise the error, so that it is logged and counted
         retry = max(0.0, failure.due - self._clock.now()) if failure else None
         waits = [wait for wait in (plan.requeue_after, snapshot.rollout.requeue_after, retry) if wait is not None]
         return Result(requeue_after=min(waits)) if waits else None
@@ -262,7 +262,7 @@ class JobReconciler(Generic[S]):
                 raise Cancelled("the cache lacks a pod of the job")
 
     def _write_others(self, job: Job[S], plan: Plan, context: Context) -> _Failure | None:
-        """Write a Model's status or delete the expired job, if `plan` asks for it. Return the failure, if any.
+        """Write a Model's status or delete the expired job, as `plan` requires. Return the failure, if any.
 
         After a failure, the write is not retried until its backoff has elapsed, even if events cause more reconciles.
         """

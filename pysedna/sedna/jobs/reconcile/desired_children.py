@@ -82,7 +82,7 @@ def old_pods(manifest: Mapping[str, Any], observed: Observed, job: Job[Any]) -> 
 
 
 def children(planned: Children, observed: Observed) -> dict[GroupVersionKind, ByName]:
-    """Return all desired children, given the children that the job's `Plan` asks for.
+    """Return all desired children: the children in the job's `Plan`, and the existing children that are kept.
 
     If `planned` has no entry for a kind, the existing children of that kind are kept. Existing Services are always
     kept. A planned child is skipped if another object already has its name.
@@ -101,7 +101,7 @@ def new(desired: Children, observed: Observed) -> list[tuple[GroupVersionKind, s
 
 
 def changes(desired: Children, observed: Observed, job: Job[Any]) -> bool:
-    """Return whether applying `desired` would delete an existing child or update a child to another spec."""
+    """Return whether applying `desired` would delete an existing child or change the spec of a child."""
 
     def is_changed(kind: GroupVersionKind, live: Object) -> bool:
         child = desired.get(kind, {}).get(live.name)
@@ -113,9 +113,9 @@ def changes(desired: Children, observed: Observed, job: Job[Any]) -> bool:
 
 
 def names_taken(planned: Children, observed: Observed, job: Job[Any]) -> list[Problem]:
-    """Return a problem for each desired child whose name another object already has.
+    """Return a problem for each desired child that cannot be created because another object has its name.
 
-    The pods of an earlier job of the same name are left out, because `old_workers` reports them.
+    The pods of an earlier job of the same name are left out, because the function `old_workers` reports them.
     """
     earlier = {(POD, pod.name) for pod in observed.earlier}
     return [
@@ -129,8 +129,8 @@ def names_taken(planned: Children, observed: Observed, job: Job[Any]) -> list[Pr
 def _is_current(pod: Object, manifest: Mapping[str, Any], job: Job[Any]) -> bool:
     """Return whether a pod can be kept.
 
-    A pod is kept if it has the same spec hash and model commit as `manifest`, and has the labels that its Service
-    selects. A pod that has ended because of an eviction is not kept.
+    A pod is kept if it has the same spec hash and model commit as `manifest`. The pod must also have the labels by
+    which its Service selects it. A pod that has ended because of an eviction is not kept.
     """
     return (
         labels.spec_hash_of(pod, job.kind) == _hash(manifest, job)

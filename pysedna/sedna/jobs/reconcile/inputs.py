@@ -1,4 +1,4 @@
-"""Applies the Models and Datasets of a job, which we call its inputs, to the job's workers. Does no I/O.
+"""Decides how a job's Models and Datasets, which we call its inputs, affect the job's workers. Does no I/O.
 
 - A worker that serves a Model is replaced when the Model's location is edited. To achieve that, the location is
   included in the worker's spec hash (the hash that shows whether a worker is up to date).
@@ -45,7 +45,7 @@ _Locations = dict[str, _Location]  # keyed by kind and name, such as "Model smal
 
 
 def with_inputs(snapshot: JobSnapshot) -> JobSnapshot:
-    """Return the snapshot with the job's Models and Datasets applied to its workers, as the module docstring says."""
+    """Return the snapshot with its workers adjusted to the job's Models and Datasets (see the module docstring)."""
     together = [workload for workload in snapshot.workloads if workload.kind == POD and not workload.worker.independent]
     if together:
         snapshot = _keep_inputs(snapshot, together[0])
@@ -87,7 +87,7 @@ def downloaded_models(pods: Iterable[Object], kind: str) -> list[dict[str, Any]]
 
 
 def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
-    """Return the snapshot with the Models and Datasets at the locations that they had when the job's run started."""
+    """Return the snapshot with each Model and Dataset reset to the location that it had when the job's run started."""
     job, found = snapshot.job, snapshot.references
     every = [input_ for workload in snapshot.workloads for input_ in workload.worker.inputs]
     pods = [
@@ -131,7 +131,7 @@ def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
 def _with_object(
     found: ResolvedReferences, key: str, location: _Location | None, commit: str | None
 ) -> ResolvedReferences:
-    """Return `found` with the Model or Dataset `key` set back to `location`, where it was when the run started.
+    """Return `found` with the Model or Dataset `key` reset to `location`, its location at the start of the run.
 
     If a commit is given, it replaces the revision in the URL, because a branch or tag may have moved since then.
     """
@@ -182,8 +182,8 @@ def _recorded_in_job(job: Job[Any], spec_hash: str) -> dict[str, RunInput]:
 def _entry(key: str, location: _Location, commit: str | None) -> RunInput:
     """Return the entry of `status.inputs` for a location.
 
-    The query string of the URL may contain a signature, so it is redacted. But the query string may also select the
-    file, so the entry stores a hash of the query string, with which a change can be detected.
+    The query string of the URL may contain a signature, so it is redacted. But the query string may also determine
+    which file is downloaded. So the entry stores a hash of the query string, which reveals any later change.
     """
     kind, name = key.split(" ", 1)
     fields: dict[str, Any] = dict(location)
@@ -206,7 +206,7 @@ def _restored(entry: RunInput, now: _Location | None) -> _Location | None:
     current = _entry(f"{entry.kind} {entry.name}", now, None) if now is not None else None
     if now is None or current is None or (current.url, current.query_hash) != (entry.url, entry.query_hash):
         return None
-    return {**location, "url": now["url"]}  # the current URL may have a newer password than the run started with
+    return {**location, "url": now["url"]}  # the password in the URL may have changed since the run started
 
 
 def _keys(inputs: Iterable[Input]) -> list[str]:

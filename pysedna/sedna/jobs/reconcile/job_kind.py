@@ -1,4 +1,4 @@
-"""`JobKind` describes one kind of job to the reconciler that all kinds share. `JobOptions` holds their settings."""
+"""`JobKind` describes one kind of job to the shared reconciler. `JobOptions` holds the settings for all kinds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Computes the status of a job that runs to completion from its pods. Does no I/O.
+"""Uses the pods of a job to compute its status, for jobs that run to completion. Does no I/O.
 
 The job is complete when all workers that must succeed have succeeded. The job has failed when the pod of a worker has
 failed and there are no retries left. With the default restart policy (OnFailure), a crash only restarts the container
@@ -79,10 +79,10 @@ class Attempts:
 
 
 def attempts(job: Job[Any], workloads: Sequence[Workload], observed: Observed, retries: int | None) -> Attempts:
-    """Return the current attempt of each worker of a job whose pods are allowed to fail `retries` times in total.
+    """Return the current attempt of each worker of a job.
 
-    A worker whose pod has failed gets another attempt (a new pod), unless there were too many failures. If `retries`
-    is None, no worker gets another attempt.
+    A worker whose pod has failed gets another attempt (a new pod), unless there were too many failures. `retries` is
+    the total number of failures that the job allows. If `retries` is None, no worker gets another attempt.
     """
     pods = observed.of(POD)
     if retries is None or not workloads:

@@ -117,8 +117,8 @@ class RunsToCompletion(Lifecycle):
     replaced when one worker changes. If the job's spec is a `JobWorker`, the job has the limits and retries of a
     Kubernetes Job (`pkg/controller/job`).
 
-    :param types: the names of the condition that says that the job is running, and of the condition that says that the
-        job is complete.
+    :param types: the names of two conditions. The first says that the job is running, and the second says that the job
+        is complete.
     """
 
     types: ConditionTypes = field(default_factory=ConditionTypes)

@@ -59,7 +59,7 @@ class Observed:
 
 @dataclass(frozen=True, slots=True)
 class Rollout:
-    """The workers that are not replaced until their new model has been downloaded. See the module `rollouts`.
+    """The workers that must keep running until their replacement's model is downloaded. See the module `rollouts`.
 
     :param held: the pods and Deployments that must stay unchanged for now. Each name maps to the reason for the wait.
     :param download_pods: the desired pods that download the new models, by name.
@@ -116,7 +116,7 @@ def is_for(child: Object, job: Job[Any]) -> bool:
 
 
 def old_workers(pods: Sequence[Object]) -> list[Problem]:
-    """Return a list with one Problem, which says that new workers are waiting for `pods` to stop.
+    """Return a list with a single Problem. The Problem says that new workers are waiting for `pods` to stop.
 
     The list is empty if `pods` is empty.
     """

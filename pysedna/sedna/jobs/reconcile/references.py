@@ -82,8 +82,8 @@ def add_reference_controller(
         try:
             update_status(context, recorder, seen, lambda stored: status(seen, stored, judge(stored), now))
         except InvalidError:
-            # Sedna's own CRD rejects a status that has no number of samples, and it drops conditions. So report the
-            # problem in an event instead of in the status.
+            # Sedna's own CRD rejects a status without a number of samples. That CRD also makes the API server prune the
+            # conditions. So report the problem in an event instead of in the status.
             if problem is not None:
                 recorder.event(seen, "Warning", problem.reason, problem.message)
             return None

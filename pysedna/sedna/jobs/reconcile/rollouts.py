@@ -44,14 +44,15 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
     """Return the snapshot, with the node's model cache disabled if the API server rejects pods that mount the cache.
 
     The cache is a hostPath volume, which Pod Security and other policies forbid in many namespaces. To find out whether
-    the cache is forbidden, we create a pod as a dry run with and without the cache, and compare the answers.
+    the cache is forbidden, we send two dry-run requests to create a pod, one with the cache and one without. Then we
+    compare the answers.
     """
     found = snapshot.references
     private = replace(found, hub_downloads=replace(found.hub_downloads, namespace=None))
     for workload, storage in _downloading(snapshot):
         other = storage_of(workload.worker.inputs, private)
         if other != storage and not isinstance(other, Problem) and not _is_settled(workload, snapshot):
-            # The name of a download pod is derived from the spec hash. With an empty hash, no real pod has that name.
+            # A download pod's name is derived from the spec hash. An empty hash gives a name that no real pod has.
             probe = replace(workload, spec_hash="")
             answer = dry_run(download_pod(snapshot.job, probe, storage, ""))
             if answer is not None and answer != dry_run(download_pod(snapshot.job, probe, other, "")):
@@ -158,7 +159,7 @@ def _must_download_first(workload: Workload, storage: Storage, snapshot: JobSnap
 
 
 def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:
-    """Return the spec hashes of the pods that the next update of a workload would stop before new pods are ready."""
+    """Return the spec hashes of the old pods that the next update would stop without waiting for their replacements."""
     job, observed = snapshot.job, snapshot.observed
     pods = observed.pods_of(workload, job)
     running = {labels.spec_hash_of(pod, job.kind) for pod in pods if is_active(pod)}

@@ -84,11 +84,11 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
 
 
 def outdated_pods(stored: JobSnapshot, adopted: JobSnapshot) -> dict[str, Object]:
-    """Return the outdated adopted pods that must be kept until their annotations say that they are outdated.
+    """Return the adopted pods that are outdated, but must be kept until an annotation records that fact.
 
-    If one adopted pod differs from the spec, all pods whose workers have the same spec hash are outdated too. That must
-    be written to all these pods before any of them is deleted, which takes one more reconcile. Otherwise the remaining
-    pods would look up to date once the differing pod is gone.
+    If one adopted pod differs from the spec, all pods whose workers have the same spec hash are outdated too. All these
+    pods must be annotated as outdated before any of them is deleted, which takes one more reconcile. Otherwise the
+    remaining pods would look up to date once the differing pod is gone.
     """
     pods = {
         name: pod
@@ -101,10 +101,10 @@ def outdated_pods(stored: JobSnapshot, adopted: JobSnapshot) -> dict[str, Object
 def _match(
     job: Job[Any], workloads: Sequence[Workload], pods: Mapping[str, Object], found: ResolvedReferences
 ) -> list[tuple[Workload, Object]]:
-    """Pair each worker that has no pod with the most similar pod that Sedna's Global Manager has created.
+    """Pair each worker that has no pod yet with the most similar of the pods from Sedna's Global Manager.
 
-    Among equally similar pods, active pods are preferred, and then newer pods. Sedna's Global Manager leaves duplicates
-    and the pods of past rounds behind. Such leftover pods are not paired with a worker, so they are deleted.
+    Among equally similar pods, active pods are preferred, and then newer pods. Sedna's Global Manager does not clean up
+    duplicate pods or the pods of past rounds. Such leftover pods are not paired with a worker, so they are deleted.
     """
     inherited = [pod for pod in pods.values() if _is_inherited(pod, job) and pod["metadata"].get("generateName")]
     specs = {pod.name: pod.to_dict()["spec"] for pod in inherited}
@@ -144,7 +144,7 @@ def _is_inherited(child: Object, job: Job[Any]) -> bool:
 
 
 def _is_current(job: Job[Any], workload: Workload, pod_spec: Mapping[str, Any], found: ResolvedReferences) -> bool:
-    """Return whether a pod or Deployment that Sedna's Global Manager has created runs the job's current spec.
+    """Return whether a pod or Deployment from Sedna's Global Manager matches the job's current spec.
 
     If the job was never edited, the child was created from the current spec, and any difference must come from an
     admission webhook. In that case the child is not compared with the spec.

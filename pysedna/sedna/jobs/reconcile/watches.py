@@ -1,8 +1,8 @@
 """The watches that trigger the reconcile of a job, in addition to the watches on its own children.
 
 A job is reconciled when an object that it refers to changes, and when a pod that is labeled with the job's name
-changes. The job is also reconciled when an object that is not its child, but has a name that one of its children needs,
-is created or deleted.
+changes. An unrelated object may also occupy a name that one of the job's children needs. The job is reconciled when
+such an object is created or deleted.
 """
 
 from __future__ import annotations

@@ -23,7 +23,7 @@ ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 def unchanged_fields(schema: Schema, live: Json) -> Fields:
-    """Return the fields that client-side apply has set and no other manager has changed since."""
+    """Return the fields that client-side apply has set, except for fields that another manager changed later."""
     annotation = ((live.get("metadata") or {}).get("annotations") or {}).get(ANNOTATION)
     try:
         last = documents.read(annotation) if annotation else {}

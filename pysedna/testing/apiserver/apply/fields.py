@@ -164,9 +164,9 @@ def applied_fields(schema: Schema, config: Json) -> Fields:
 
 
 def _collect_applied(schema: Schema, value: Any, path: Path, *, itself: bool) -> Fields | None:
-    """Return the tree of the fields that one value of an applied configuration sets, or None if it sets no fields.
+    """Return the tree of the fields in `value`, a part of an applied configuration, or None if it sets no fields.
 
-    :param itself: whether the result includes a non-empty map or list itself (with the key "."), in addition to its
+    :param itself: whether a non-empty map or list counts as a field of its own (the key "."), in addition to its
         children. This is true for values that the parent's schema does not declare by name, such as list items.
     """
     form = schema.form(value)
@@ -196,7 +196,7 @@ def _collect_applied(schema: Schema, value: Any, path: Path, *, itself: bool) ->
 
 
 def with_declared_parents(schema: Schema, fields: Fields) -> Fields:
-    """Return `fields` together with their parent fields at all levels, if the schema declares these parents by name."""
+    """Return `fields`, and add each ancestor of these fields that the schema declares by name."""
     result = {}
     for element, below in fields.items():
         if below:
@@ -274,7 +274,7 @@ def _compare(schema: Schema, old: Any, new: Any, element: str, changed: Fields, 
 
 
 def _all_fields(schema: Schema, value: Any) -> Fields:
-    """Return the tree of fields that contains `value` itself and all fields in it, even ones not in the schema."""
+    """Return a tree of fields with `value` itself and all its fields, including fields that the schema lacks."""
     tree = {".": FIELD}
     if value and isinstance(value, dict) and not schema.is_whole("map"):
         declared, rest = schema.fields, schema.rest or FREE

@@ -92,7 +92,7 @@ def _encode_entry(identity: Identity, entry: ManagedFieldsEntry) -> Json:
 
 
 def cap_managers(managers: Managers) -> Managers:
-    """Return the field managers with at most ten Update entries.
+    """Return the field managers, with the number of Update entries limited to ten.
 
     If there are more, the oldest entries are merged into a field manager named "ancient-changes".
     """

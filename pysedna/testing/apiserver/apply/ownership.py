@@ -108,7 +108,7 @@ def _empty(schema: Schema, obj: Json) -> Json:
 
 
 def _release(managers: Managers, changed: Fields, removed: Fields) -> dict[Identity, ManagedFieldsEntry]:
-    """Return the field managers, none of which owns the `changed` and `removed` fields any more.
+    """Return the field managers after taking the `changed` and `removed` fields away from each of them.
 
     A field manager that is left with no fields is dropped.
     """
@@ -125,8 +125,8 @@ def apply(
 ) -> tuple[Json, Managers]:
     """Apply `config` to `live`, and return the resulting object and its field managers.
 
-    Afterwards, the field manager `writer` owns exactly the fields in `config`. A field that `writer` applied earlier
-    and omits now is removed from the object, unless another field manager owns the field.
+    Afterwards, the field manager `writer` owns exactly the fields in `config`. If `config` omits a field that `writer`
+    applied earlier, the field is removed from the object, unless another field manager owns it.
 
     Raises `ConflictsError` if the apply changes fields of other managers and `force` is not set. Raises `SchemaError`
     if `config` violates the schema.
@@ -154,7 +154,7 @@ def apply(
 
 
 def _prune(schema: Schema, new: Json, before: Fields, owned: Fields) -> Json:
-    """Return `new` without the fields that the writer applied earlier (`before`) and that are no longer in `owned`."""
+    """Return `new` without the fields that are in `before` (the writer's previous apply) but not in `owned`."""
     if not difference(before, owned):
         return new
     gone = difference(with_declared_parents(schema, before), with_declared_parents(schema, owned))

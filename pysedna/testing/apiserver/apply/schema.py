@@ -1,4 +1,4 @@
-"""`Schema`: the values that a field may have, and whether field managers own such a value as a whole or in parts."""
+"""`Schema` describes which values a field may have, and whether field managers own a value as a whole or in parts."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class Schema:
         self.rest = rest
         """The schema of the fields that are not declared in `fields`, or None if such fields are not allowed."""
         self.defaults: Json = {}
-        """The default values of this map's fields. They complete the key of a list item that omits a key field."""
+        """The default values of this map's fields. If a list item omits a key field, its key uses the default value."""
         self.empty: Json = {}
         """The fields that an object has even if no field manager has set them. Used only in the top-level schema."""
 

@@ -1,7 +1,7 @@
 """Default values for the built-in kinds. Only the defaults that kubectl and controllers rely on are implemented.
 
-`set_defaults` adds the defaults that are owned by the field manager that writes the object. `set_server_fields` adds
-the values that the API server sets when it stores the object, which no field manager owns.
+`set_defaults` adds the ordinary defaults. The field manager that writes the object owns these values.
+`set_server_fields` adds the values that the API server sets when it stores the object. These values have no owner.
 """
 
 import base64
@@ -324,7 +324,7 @@ _DEFAULTS: dict[str, dict[str, _Default]] = {
     "storageclasses.storage.k8s.io": {"": {"reclaimPolicy": "Delete", "volumeBindingMode": "Immediate"}},
     "validatingadmissionpolicies.admissionregistration.k8s.io": _ADMISSION_POLICY,
 }
-"""For each resource, maps dotted paths to the defaults to set at these paths. The entries are applied in order.
+"""The defaults of each resource, keyed by the dotted path at which to set them. The entries are processed in order.
 
 The source is `pkg/apis/*/v1/defaults.go` in Kubernetes.
 """

@@ -35,7 +35,7 @@ _ZERO: dict[str, Any] = {"string": "", "[]uint8": "", "bool": False, "int32": 0,
 _ZERO_STRUCTS = {"intstr.IntOrString": 0, "meta.v1.MicroTime": None, "meta.v1.Time": None, "resource.Quantity": "0"}
 """The zero values of the Go structs that are encoded as a scalar in JSON."""
 _UNCHECKED = {"string": str, "bool": bool}
-"""Maps a Go type to the Python class whose values are all valid for that type, and so need not be decoded."""
+"""Maps a Go type to a Python class. Every instance of the class is valid for the Go type, and needs no decoding."""
 
 
 Place: TypeAlias = "tuple[Place | list[str], str | int, str]"
@@ -113,7 +113,7 @@ def _struct(type: str) -> Reader:
 
 
 def _with_addresses(status: Json) -> Json:
-    """Return a pod's status in which `podIP` is the first of `podIPs`."""
+    """Return a pod's status, adjusted so that `podIP` is the first entry of `podIPs`."""
     addresses = status.get("podIPs") or []
     if "podIP" in status:
         if not addresses or addresses[0].get("ip") != status["podIP"]:
@@ -325,4 +325,4 @@ _SPECIAL: dict[str, Reader] = {
     "resource.Quantity": _quantity,
     "string": _scalar("string", str),
 }
-"""The functions that decode the Go types that are not an ordinary struct, list or map, or that need special rules."""
+"""The decoding functions for Go types that need special rules, or that are not an ordinary struct, list or map."""

@@ -59,7 +59,7 @@ def _problems(resource: ResourceType, obj: Json, old: Json | None) -> list[Field
 
 
 def _rest(obj: Json) -> Json:
-    """Return the object without metadata and status, which leaves the part that `spec_problems` checks."""
+    """Return the object without its metadata and status. The remaining fields are what `spec_problems` checks."""
     return {**obj, "metadata": None, "status": None}
 
 

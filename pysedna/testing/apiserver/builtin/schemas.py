@@ -19,7 +19,7 @@ _ANYTHING = {"meta.v1.FieldsV1": ANY, "runtime.RawExtension": ANY} | {
 }
 """The schemas of the Go types that hold arbitrary JSON. Any other Go type that has no fields is treated as a scalar."""
 _KEY_DEFAULTS = {"string": "", "int32": 0, "int64": 0, "bool": False}
-"""Maps a Go type to the value to assume for a required key field of that type, if a list item omits the field."""
+"""The value to assume, by Go type, if a list item omits a required field that is part of the item's key."""
 
 
 def schema_of(resource: ResourceType) -> Schema:

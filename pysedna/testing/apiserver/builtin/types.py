@@ -28,8 +28,8 @@ class FieldType:
     numbers: tuple[int, ...] = ()
     """The protobuf field numbers that lead to this field, or an empty tuple if the field is not in protobuf.
 
-    The last number is the number of the field itself. Earlier numbers belong to embedded Go structs, which are nested
-    messages in protobuf, but whose fields appear directly in the enclosing object in JSON.
+    The last number is the number of the field itself. Earlier numbers belong to embedded Go structs. In protobuf, such
+    a struct is a nested message. In JSON, its fields appear directly in the enclosing object.
     """
     always: bool = False
     """Whether the field lacks Go's `omitempty`, so that it appears in JSON even if it is empty."""
@@ -60,14 +60,14 @@ def type_of(api_version: str, kind: str) -> str | None:
 def fields(type: str) -> Mapping[str, FieldType] | None:
     """Return the fields of a type by their JSON names, or None for a type without fields.
 
-    A type that is encoded in JSON as a plain value, and not as an object, has a single field named "" for that value.
+    Some types are encoded in JSON as a plain value instead of an object. Such a type has a single field, named "".
     """
     found = _table()["types"].get(type)
     return None if found is None else {name: _parse_field(text) for name, text in found.items()}
 
 
 def is_atomic(type: str) -> bool:
-    """Return whether server-side apply replaces values of this type as a whole, in every field that has the type."""
+    """Return whether server-side apply always replaces a value of this type as a whole, whichever field holds it."""
     return type in _table()["atomic"]
 
 

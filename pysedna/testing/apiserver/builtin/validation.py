@@ -192,7 +192,7 @@ def _cron_job(obj: Json, old: Json | None) -> Iterator[FieldError]:
     if spec["concurrencyPolicy"] not in (policies := ["Allow", "Forbid", "Replace"]):
         yield FieldError.unsupported("spec.concurrencyPolicy", spec["concurrencyPolicy"], policies)
     yield from _job_pod_problems(spec["jobTemplate"]["spec"]["template"]["spec"], "spec.jobTemplate.spec.template.spec")
-    # The names of a CronJob's Jobs are 11 characters longer than its own name, and must fit in a label value (63).
+    # A CronJob adds 11 characters to its name to name a Job, and the result must fit in a label value (63 characters).
     if len(name) > 52:
         yield FieldError.invalid("metadata.name", name, "must be no more than 52 characters")
 

@@ -92,7 +92,7 @@ class ObjectGraph:
     def _select(self, uids: Iterable[str]) -> list[Object]:
         """Return the objects with these uids, each with its apiVersion set to a version that is served.
 
-        The stored apiVersion is not used, because clients could not request the object if that version is not served.
+        The stored apiVersion may not be served, and clients could not request the object in such a version.
         """
         with self._lock:
             objects = [self._objects[uid] for uid in sorted(uids) if uid in self._objects]

@@ -57,8 +57,8 @@ class Delete:
 class OwnerStep:
     """The next step in the deletion of an owner.
 
-    `examine` lists the dependents that the collector must process. `release` lists the dependents whose reference to
-    the owner must be removed first. `done` is the finalizer that can now be removed from the owner, if there is one.
+    `examine` lists the dependents that the collector must process. `release` lists the dependents that must first lose
+    their reference to the owner. `done` is the finalizer that can now be removed from the owner, if there is one.
     """
 
     examine: tuple[Object, ...] = ()

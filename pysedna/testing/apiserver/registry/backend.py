@@ -74,8 +74,8 @@ class Registry:
     :param now: a function that returns the time for timestamps, in seconds since the epoch
     :param new_suffix: a function that returns the suffix to append to a generateName
     :param standalone: whether the registry is used without the embedded cluster, as in `FakeClient`. A standalone
-        registry starts without namespaces, and accepts objects in namespaces that do not exist. It also accepts the
-        Job fields that the embedded cluster rejects because its Job controller does not implement them.
+        registry starts without namespaces, and accepts objects in namespaces that do not exist. It also accepts all
+        Job fields, whereas the embedded cluster rejects the fields that its Job controller does not implement.
     """
 
     def __init__(
@@ -168,7 +168,7 @@ class Registry:
         """Raise an error if the namespace does not exist or is terminating."""
         given = obj["metadata"].get("namespace")
         if given and given != namespace:
-            return  # the object names a different namespace than the request, which the store will report as an error
+            return  # the object and the request name different namespaces; the store will report this error
         look_up = self.store.find if self._standalone else self.store.get
         found = look_up(self._namespaces.resource, ObjectKey("", namespace))
         if found is not None and "deletionTimestamp" in found.object["metadata"]:
@@ -329,7 +329,7 @@ def _reread(served: list[Kind], objects: Iterable[Json]) -> Iterator[Json]:
 
 @contextmanager
 def decoding(kind: str) -> Iterator[None]:
-    """Turn the exceptions that are caused by values of the wrong type into a 400 error.
+    """Turn an exception into a 400 error if a value of the wrong type caused the exception.
 
     A real API server reports such values with a 400 error when it decodes the request into Go types.
     """

@@ -1,8 +1,8 @@
 """CustomResourceDefinitions: validation, defaults, status, and the kinds that they define.
 
 A CustomResourceDefinition gets the condition Established as soon as it is created. If a definition uses a feature that
-the embedded cluster lacks, such as conversion webhooks, the definition is rejected instead of the feature being
-silently ignored.
+the embedded cluster lacks, such as conversion webhooks, the cluster rejects the definition. It does not silently ignore
+the feature.
 """
 
 import re
@@ -104,7 +104,7 @@ def kinds(crd: Json) -> list[Kind]:
 
 
 def webhook_versions(crd: Json) -> list[str]:
-    """Return the versions of a CustomResourceDefinition that only a conversion webhook can provide.
+    """Return the API versions that a CustomResourceDefinition can serve only through a conversion webhook.
 
     Such versions occur only in a `FakeClient`, which serves its initial definitions without validating them. Everywhere
     else, `prepare` rejects a definition that has a conversion webhook.
@@ -221,8 +221,8 @@ def _value_problems(schema: Json, path: str) -> Iterator[FieldError]:
 def _structure_problems(schema: Json, path: str, *, has_old: bool = True) -> Iterator[FieldError]:
     """Check that a schema declares a type for every value that needs one, and that its defaults are valid.
 
-    `has_old` says whether the previous value of this part of an object can be found during an update. It is False
-    inside a list that is not of type "map", because the items of such a list have no keys to match them by.
+    `has_old` says whether an update can look up the previous value of the field that `schema` describes. It is False
+    inside a list that is not of type "map", because such a list has no keys that pair old items with new items.
     """
     for word in ("$ref", "uniqueItems"):
         if schema.get(word):

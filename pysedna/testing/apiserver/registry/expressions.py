@@ -15,7 +15,7 @@ from pysedna.testing.apiserver.store.failures import UNSUPPORTED
 BOOL, STRING = cel.Type.BOOL, cel.Type.STRING
 UNKNOWN = cel.Type.DYN
 """The type of an expression whose type is not known at compile time, such as a field access."""
-# Matches the errors caused by functions from the CEL libraries of Kubernetes, or from extensions not loaded here.
+# Matches the errors about CEL functions that we lack, because they belong to Kubernetes' libraries or to an extension.
 _MISSING_LIBRARY = re.compile(
     "undeclared reference to '(isURL|url|isQuantity|quantity|isIP|ip|isCIDR|cidr|isSemver|semver|format|sets"
     "|find|findAll|isSorted|sum|min|max|unwrap|unwrapOpt"
@@ -49,7 +49,7 @@ class Expressions:
     def compile_error(self, expression: str, *types: cel.Type, skippable: bool = False) -> str:
         """Return an error message if an expression does not compile or its result type is not in `types`, else "".
 
-        If `skippable` is set, it is not an error to use functions that only a real API server has.
+        If `skippable` is set, the expression may use functions that exist only in a real API server.
         """
         try:
             found = self._compiled(expression).return_type()

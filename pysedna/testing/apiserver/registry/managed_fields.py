@@ -85,7 +85,7 @@ def server_side_apply(resource: ResourceType, old: Json | None, config: Json, wr
 
 
 def _initial_managers(resource: ResourceType, before: Any, new: Json, writer: Writer) -> Managers:
-    """Return the field managers to which the changes of a write are added.
+    """Return the field managers that a write starts from, before its own changes are recorded.
 
     These are normally the field managers of the stored object (`before`), but a client can replace them by sending its
     own `managedFields`. For built-in kinds, sending an empty list removes all field managers.
@@ -138,7 +138,7 @@ def _without(fields: Json, names: Collection[str]) -> Json:
 
 
 def _with_other_part(resource: ResourceType, old: Json | None, part: Json, writer: Writer) -> Json:
-    """Return a whole object, made of `part` and of the fields of `old` that the write cannot change.
+    """Return a whole object by combining `part` with the fields that the write cannot change, taken from `old`.
 
     `part` holds the fields that the write can change, with their new values.
     """

@@ -72,8 +72,8 @@ def read(media_type: str, body: bytes) -> Any:
             if media_type != APPLY:
                 raise BadRequestError(f"error decoding patch: {error}") from error
     try:
-        # Like kubectl, `yaml.load` parses text that is not valid YAML as JSON. The API server rejects such text. To
-        # reject it here too, prepend the YAML document marker "---", which is not valid in JSON.
+        # If a text is not valid YAML, `yaml.load` falls back to JSON, as kubectl does. The API server rejects such a
+        # text. To reject it here too, prepend the YAML document marker "---", which is not valid in JSON.
         return documents.normalize(yaml.load(b"--- " + body if body.startswith(b"{") else body))
     except ValueError as error:
         raise BadRequestError(f"error decoding YAML: {error}") from error

@@ -55,7 +55,7 @@ def decode(body: bytes) -> Json:
 
 
 def _message(value: Value) -> Message:
-    """Split a message into the values of each field number, in the order sent."""
+    """Split a message into its values, grouped by field number. Each group keeps the order of the message."""
     data, at, found = _bytes(value), 0, dict[int, list[Value]]()
     while at < len(data):
         key, at = _varint(data, at)
@@ -243,4 +243,4 @@ _SPECIAL: dict[str, Reader] = {
     "resource.Quantity": lambda value: _string(_last(_message(value), 1)) or "0",
     "runtime.RawExtension": _json,
 }
-"""The functions that decode the Go types whose JSON form is not simply an object with their Go fields."""
+"""The decoding functions for Go types with a special JSON form, that is, other than an object with the Go fields."""

@@ -27,11 +27,11 @@ UNCHECKED = FieldError.invalid(
 )
 """The error that says that the CEL rules were not evaluated.
 
-It is reported if an object violates its schema so badly that the rules could fail, for example with a wrong type.
+It is reported after a serious schema violation, such as a value of the wrong type, on which the rules could fail.
 """
 
-# Matches errors that our evaluator raises for rules that a real API server can evaluate. A real API server supports
-# dates and durations, and allows more iterations.
+# Matches the errors that come from limitations of our evaluator, and not from a mistake in the rule. Unlike our
+# evaluator, a real API server supports dates and durations. It also allows more iterations.
 _OWN_LIMIT = re.compile("No matching overloads found.*|Iteration budget exceeded")
 _EACH = None  # a path step that stands for every item of a list, or every field of a map
 _Steps: TypeAlias = tuple[str | None, ...]
@@ -48,7 +48,7 @@ _EXPRESSIONS = Expressions("self", "oldSelf")
 def definition_problems(schema: Json, path: str, *, has_old: bool = True) -> Iterator[FieldError]:
     """Yield the errors in the rules of one schema node, which is at `path` in the CustomResourceDefinition.
 
-    `has_old` says whether the previous value of this node, which rules read as `oldSelf`, can be found in an update.
+    `has_old` says whether an update can look up the previous value of this node. Rules read that value as `oldSelf`.
     """
     for index, rule in enumerate(schema.get(RULES) or ()):
         where = f"{path}.{RULES}[{index}]"
@@ -78,7 +78,7 @@ class Rules:
     def problems(self, obj: Json, old: Json | None) -> Iterator[FieldError]:
         """Yield an error for each rule that an object violates.
 
-        As in a real API server, a value that an update leaves unchanged is checked only by rules that use `oldSelf`.
+        If an update leaves a value unchanged, only the rules that use `oldSelf` check it, as in a real API server.
         """
         for steps, schema in self._places:
             for path, value, before in _values(obj, old, self._root, steps, ""):
@@ -139,7 +139,7 @@ def _places(schema: Json, steps: _Steps) -> Iterator[tuple[_Steps, Json]]:
 
 
 def _values(value: Any, old: Any, schema: Json, steps: _Steps, path: str) -> Iterator[tuple[str, Any, Any]]:
-    """Yield the path, the value and the old value of each non-null value that `steps` lead to, starting at `value`.
+    """Follow `steps` from `value`, and yield the path, new value and old value of each non-null value at their end.
 
     A step is a field name, or `_EACH` for all items of a list or map.
     """

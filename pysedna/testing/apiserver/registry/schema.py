@@ -103,7 +103,7 @@ class StructuralSchema:
         errors = (error for error in self._validator.iter_errors(obj) if not _is_ratcheted(error, obj, old))
         found = [problem for error in errors for problem in _field_errors(error)]
         repeated = list(duplicates(obj, self._schema))
-        # Duplicate list items are tolerated in all lists of the new object if the old object had one in any list.
+        # If any list of the old object already had duplicate items, tolerate duplicates in all lists of the new object.
         if repeated and not any(duplicates(old, self._schema)):
             found += repeated
         if self._rules and any(problem.reason in _BLOCKING for problem in found):

@@ -25,7 +25,7 @@ from pysedna.testing.apiserver.store import DeleteOptions, Deletion, FieldError,
 from pysedna.testing.apiserver.store.failures import conflict, unreadable_patch, version_conflict
 
 _ATTEMPTS = 5
-"""The maximum number of attempts at a write whose object keeps changing while the webhooks are being called."""
+"""How many times a write is attempted if other requests keep changing the object during the webhook calls."""
 _BODIES = {"binding": RequestKind("", "v1", "Binding"), "scale": RequestKind("autoscaling", "v1", "Scale")}
 _BINDING = ResourceType("", "v1", "Binding", "bindings")
 _SCALE = ResourceType("autoscaling", "v1", "Scale", "scales")

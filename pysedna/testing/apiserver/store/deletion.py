@@ -1,7 +1,7 @@
 """Deletes objects, either immediately or after their finalizers are removed and their grace period has ended.
 
 The rules are the same as in the API server's generic registry. The store does not delete dependents. That is the task
-of a garbage collector, which learns the propagation policy from the finalizers `orphan` and `foregroundDeletion`.
+of a garbage collector. The finalizers `orphan` and `foregroundDeletion` tell the collector the propagation policy.
 """
 
 from informers import Json

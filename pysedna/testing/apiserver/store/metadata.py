@@ -1,6 +1,6 @@
 """The rules for object metadata: what the server sets, what clients may change, and when the generation increases.
 
-`managedFields` are stored as given: the callers of the store determine them with
+This module stores `managedFields` as given. The callers of the store compute these entries with
 `pysedna.testing.apiserver.registry.managed_fields`.
 """
 
@@ -57,8 +57,8 @@ def generate_name(prefix: str, suffix: str) -> str:
 def for_update(resource: ResourceType, key: ObjectKey, old: Stored, obj: Json, subresource: str | None) -> Json:
     """Return the object that results from updating `old` with `obj`.
 
-    The preconditions (uid and resourceVersion) are checked. Changes to fields that the request is not allowed to write,
-    such as `spec` in an update of the status subresource, are ignored.
+    This function checks the preconditions (uid and resourceVersion). It ignores changes to fields that the request may
+    not write, such as `spec` in an update of the status subresource.
     """
     metadata = _metadata(obj)
     _check_namespace(resource, metadata, key.namespace)

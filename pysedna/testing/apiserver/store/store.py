@@ -202,7 +202,7 @@ class Store:
         return self._commit("ADDED", table, resource.key(namespace, name), new, None, dry_run)
 
     def store_draft(self, resource: ResourceType, draft: Stored) -> Stored:
-        """Store the result of a dry run of `create` unchanged. Raises `AlreadyExistsError` if the name is taken."""
+        """Store `draft`, which a dry run of `create` returned. Raises `AlreadyExistsError` if the name is taken."""
         table = self._table(resource)
         if table.get(draft.key) is not None:
             raise failures.already_exists(resource, draft.key.name)

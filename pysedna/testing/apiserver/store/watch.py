@@ -44,7 +44,7 @@ class Watch:
         self._end_bookmark = end_bookmark
         self._begun = False
         self.version = version
-        """The resource version up to which this watch has returned events."""
+        """The resource version that this watch has reached. The watch has returned all events up to this version."""
 
     def poll(self, limit: int | None = None) -> list[WatchItem]:
         """Return the new events since the last poll, oldest first. `limit` is an approximate maximum for their number.
@@ -55,7 +55,7 @@ class Watch:
             return self._poll_initial(limit)
         current, compacted = self._bounds()
         # On the first poll, the watch expires if its version is older than the last compaction. On later polls, it
-        # expires only if compaction has removed events of the watched resource that the watch has not returned yet.
+        # expires only if it has missed events of the watched resource because compaction removed them.
         if self.version < (self._table.forgotten if self._begun else compacted):
             raise too_old(self.version, compacted)
         self._begun = True

@@ -1,8 +1,8 @@
 """The controllers of the embedded cluster: garbage collection, namespaces, workloads and simulated nodes.
 
 The controllers are built on `informers`, `workqueue` and `pysedna.controller`, and talk to the API server over HTTP.
-The garbage collector and the namespace controller deal with all kinds, so they also read `object_graph`, an index of
-the embedded server's store. The simulated nodes work with any API server.
+The garbage collector and the namespace controller deal with all kinds, so they also read an `ObjectGraph`, which is an
+index of the embedded server's store. The simulated nodes work with any API server.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Runs Deployments, StatefulSets, DaemonSets, Jobs and PersistentVolumeClaims in the embedded cluster.
 
-The logic is in `pysedna.testing.apiserver.workloads`. This controller looks up the objects that belong to one workload
-in the cache indexes, passes them to that module, and sends the requests that the module returns. A `Controller` waits
-until its caches show its own writes before it reconciles a key again, so a slow cache does not lead to duplicate pods.
+The logic is in `pysedna.testing.apiserver.workloads`. This controller uses the cache indexes to find the objects of one
+workload, passes them to that module, and sends the requests that the module returns. A slow cache does not lead to
+duplicate pods, because a `Controller` reconciles a key again only after its own writes have reached its caches.
 """
 
 from __future__ import annotations

@@ -101,7 +101,7 @@ def _resources(kinds: Kinds, group: str, version: str) -> Json:
 
 
 def _subresources(kind: Kind) -> Iterable[tuple[str, Json, list[str]]]:
-    """Yield the name, the kind of the request and response bodies, and the verbs of each subresource."""
+    """Yield a tuple for each subresource: its name, the kind of its request and response bodies, and its verbs."""
     for name in kind.subresources:
         response = {"kind": kind.resource.kind}
         if name == "scale":

@@ -1,4 +1,4 @@
-"""The OpenAPI documents, which contain the fields of the served kinds and their types, but no descriptions.
+"""The OpenAPI documents. They list the name and type of each field of the served kinds, but have no descriptions.
 
 `kubectl explain` shows the schemas. The `paths` section tells kubectl that the server supports `fieldValidation`.
 """

@@ -1,9 +1,9 @@
 """Identifies the Unix user at the other end of a connection, and rejects the requests of other users.
 
-This check is the only access control of an embedded cluster whose nodes run pods as processes. Such a pod can do
-anything that the user who runs the cluster can do, so other users of this machine must not reach the API. Bearer tokens
-are not an option, because kubectl does not send them over plain HTTP. Instead, we ask the kernel which user owns the
-client's socket.
+If the nodes of an embedded cluster run pods as processes, this check is the cluster's only access control. Such a pod
+has all the rights of the user who runs the cluster, so other users of this machine must not reach the API. Bearer
+tokens are not an option, because kubectl does not send them over plain HTTP. Instead, we ask the kernel which user owns
+the client's socket.
 """
 
 from __future__ import annotations

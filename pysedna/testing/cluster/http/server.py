@@ -166,8 +166,8 @@ class ApiServer:
     def _check_origin(self, request: web.BaseRequest) -> None:
         """Reject requests from web pages.
 
-        A web page's request has an Origin header. In a DNS rebinding attack, the request can instead be recognized by
-        its Host header, which is not a loopback address.
+        A web page's request normally has an Origin header. In a DNS rebinding attack, the request may lack that header,
+        so a server on a loopback address also rejects requests whose Host header is not a loopback address.
         """
         host = request.url.host or ""
         # The official Python client uses websocket-client, which sends the server's own URL as the Origin. Allowing

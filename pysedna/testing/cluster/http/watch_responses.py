@@ -1,7 +1,7 @@
 """Streams watch responses. Each watch has its own task, which reads new events from the store's history.
 
-A write wakes the watches of the written resource. A watch has no queue of its own, only a position in the shared,
-bounded history. A client that stops reading only blocks its own task, and is disconnected after `stall` seconds.
+A write to a resource wakes the watches of that resource. A watch has no queue, only a position in the shared, bounded
+history. If a client stops reading, only the task of its watch blocks. The client is disconnected after `stall` seconds.
 """
 
 import asyncio
@@ -62,7 +62,7 @@ class Hub:
             wakeup.cancel_alarm()
 
     def on_commit(self, event: Event) -> None:
-        """Wake the watches of the written resource. If a CRD was deleted, end the watches of its custom resource."""
+        """Wake the watches of the resource that changed. If a CRD was deleted, end the watches of its kind."""
         for wakeup in self._watchers.get(event.resource.qualified, ()):
             wakeup.event.set()
         if event.type == "DELETED" and event.resource.kind == "CustomResourceDefinition":

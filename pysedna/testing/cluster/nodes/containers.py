@@ -3,9 +3,9 @@
 `advance` takes a container's status and the current time. It returns the status that the container should have now, and
 the time at which to call `advance` again.
 
-The times in a status only have whole seconds. Between two calls, the caller therefore keeps a `Timestamps` mapping,
-which holds the exact times and the number of consecutive crashes. After a restart of the node, this mapping is empty,
-and the values are taken from the status instead.
+The times in a status are only precise to the second. Between two calls, the caller therefore keeps a `Timestamps`
+mapping, which holds the exact times and the number of consecutive crashes. After a restart of the node, this mapping is
+empty, and the values are taken from the status instead.
 """
 
 from __future__ import annotations

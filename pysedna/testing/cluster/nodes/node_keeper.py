@@ -46,7 +46,7 @@ def node_labels(name: str, machine: str = "x86_64") -> dict[str, str]:
 
 
 class NodeKeeper:
-    """Creates the Node objects, sends their heartbeats, and deletes the nodes it created when it stops."""
+    """Creates the Node objects and sends their heartbeats. On stopping, it deletes the Node objects that it created."""
 
     name = "node-keeper"
 
@@ -132,7 +132,7 @@ def node_status(node: OwnNode, conditions: Sequence[Mapping[str, Any]], now: str
 
 
 def register_nodes(manager: Manager, nodes: Sequence[OwnNode], *, heartbeat_seconds: float) -> None:
-    """Add the components that all nodes share to a manager. Call this function once, with all nodes.
+    """Set up the components that all nodes share on `manager`. Call this function once, with all nodes.
 
     The components are the heartbeat sender, the scheduler, and the controller for pods whose node does not exist.
     """

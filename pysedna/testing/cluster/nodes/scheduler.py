@@ -80,7 +80,7 @@ class Scheduler:
         return None
 
     def _has_changed(self, chosen: Mapping[str, Any], context: Context) -> bool:
-        """Return whether the chosen node's labels, taints or schedulability on the server differ from the cached copy.
+        """Return whether the cache has outdated labels, taints or schedulability for the chosen node.
 
         This check prevents a stale cache from binding a pod to a node that was just cordoned.
         """

@@ -29,7 +29,7 @@ def simulated_node(name: str) -> OwnNode:
 
 
 def setup_simulation(manager: Manager, nodes: Sequence[str], options: NodeOptions) -> None:
-    """Add the controller that simulates the pods of these nodes to a manager."""
+    """Add a controller to `manager` that simulates the pods of these nodes."""
     runner = PodRunner(manager.informers.informer(POD).lister, frozenset(nodes), options)
     manager.controller("pod-runner", POD, runner, predicates=[runner.concerns], workers=2)
 

@@ -19,7 +19,7 @@ NODE_INDEX = "stranded-pods-node"
 
 
 def setup_stranded_pods(manager: Manager, simulated: frozenset[str]) -> None:
-    """Add the controller for stranded pods (pods whose node does not exist) to a manager.
+    """Add a controller to `manager` that handles stranded pods, which are pods whose node does not exist.
 
     The controller does nothing on a cluster with real nodes, because such a cluster has its own pod garbage collector.
 

@@ -168,7 +168,7 @@ def _memory_limit(container: JsonView) -> int | None:
 
 
 def check_supported(pod: JsonView, container: JsonView, *, uid: int) -> None:
-    """Raise CreateContainerError if the container needs a feature that is not available to a process of user `uid`."""
+    """Raise CreateContainerError if the container needs a feature that a process running as user `uid` cannot have."""
     context = {**(pod["spec"].get("securityContext") or {}), **(container.get("securityContext") or {})}
     user = context.get("runAsUser")
     if user not in (None, uid):

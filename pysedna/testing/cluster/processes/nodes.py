@@ -1,4 +1,4 @@
-"""`ProcessNodes`, the nodes that run pods as processes, and the checks of whether such nodes are safe to start."""
+"""`ProcessNodes`, the nodes that run pods as processes. This module also checks whether it is safe to start them."""
 
 from __future__ import annotations
 

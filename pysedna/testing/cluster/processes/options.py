@@ -14,8 +14,8 @@ from informers.support import checked
 class ProcessOptions:
     """How nodes run pods as processes.
 
-    :param images: maps image names to the commands to run for containers that do not specify a command. An image name
-        without a tag matches all tags.
+    :param images: maps an image name to a command. A container that uses the image runs this command unless it
+        specifies its own. An image name without a tag matches all tags.
     :param directory: the directory for the nodes' files, volumes and logs. The default is a temporary directory, which
         is removed when the cluster stops.
     :param allow_root: whether to run pods even if this process runs as root.

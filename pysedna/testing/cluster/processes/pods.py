@@ -1,4 +1,4 @@
-"""Pure functions that compute the status of a pod that runs as processes, and decide what to start or stop next."""
+"""Pure functions for pods that run as processes. They compute a pod's status, and decide what to start or stop."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ def sync_pod(
 
 
 def _outdated(pod: Mapping[str, Any], runs: Mapping[str, ContainerRun]) -> set[str]:
-    """Return the names of the containers whose image was edited, except for those that are reported as terminated."""
+    """Return the names of the containers whose image was edited. Skip containers whose status says terminated."""
     spec, status = pod["spec"], pod.get("status") or {}
     images = {each["name"]: each.get("image") for each in (*(spec.get("initContainers") or ()), *spec["containers"])}
     reported = (*(status.get(INIT) or ()), *(status.get("containerStatuses") or ()))

@@ -61,7 +61,7 @@ class Prober:
         self._tallies: dict[ObjectKey, dict[tuple[str, int, str], ProbeResults]] = {}
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
-        """Run the probes of one pod that are due, and act on their results."""
+        """Run each due probe of one pod, and act on the results."""
         before = self._tallies.pop(key, {})
         after = {target.identity: self._tally(target, before.get(target.identity)) for target in self._targets(key)}
         if not after:

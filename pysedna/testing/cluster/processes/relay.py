@@ -129,7 +129,7 @@ class Relay:
 
 
 def setup_relay(manager: Manager) -> Services:
-    """Add the controller that forwards Service connections to a manager. Return the Service information for pods."""
+    """Add a controller to `manager` that forwards connections to Services. Return the Service information for pods."""
     services = manager.informers.informer(SERVICE).lister
     pods = manager.informers.informer(POD).lister
     service_info = Services(services)

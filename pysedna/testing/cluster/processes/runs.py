@@ -122,7 +122,7 @@ def run_from_status(status: Mapping[str, Any], now: float) -> ContainerRun | Non
 
 
 def with_probes(run: ContainerRun, container: Mapping[str, Any]) -> ContainerRun:
-    """Return a copy of `run` for a container whose probes have not succeeded yet.
+    """Return a copy of `run` in which the container's probes have not succeeded yet.
 
     If the container has a startup probe, `has_started` is False. If it has a readiness probe, `ready` is False.
     """

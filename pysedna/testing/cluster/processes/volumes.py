@@ -1,4 +1,4 @@
-"""Pure functions that determine the directory on this machine for each volume of a pod, and the files it contains."""
+"""Pure functions that determine where each volume of a pod is on this machine, and which files the volume contains."""
 
 from __future__ import annotations
 

@@ -11,8 +11,8 @@
    enough replicas for all of these pods. Otherwise its controller would delete the surplus pods, and with
    ``whenScaled: Delete`` their claims too.
 
-This module sends the requests that the other modules of the package plan. All state is in the cluster, and each step
-can be repeated after a crash.
+The other modules of this package plan the requests, and this module sends them. All state is in the cluster, and each
+step can be repeated after a crash.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class StatefulSetRules(KindRules):
     def __init__(self, client: ChildClient) -> None:
         super().__init__(client)
         self._memory, self._dry_run = client.memory, client.owner.attempt.dry_run
-        # In a dry run, the new StatefulSet that would replace each old one.
+        # A dry run keeps here the new StatefulSets that would replace the old StatefulSets.
         self._previewed: dict[ChildId, Json] = {}
 
     @staticmethod
@@ -129,9 +129,9 @@ class StatefulSetRules(KindRules):
     def before_deletion(self, child: Desired, stored: Object) -> None:
         """Prepare for the deletion of `stored`, which is being replaced.
 
-        Remove the owner references that would get its PersistentVolumeClaims deleted, save the new StatefulSet in a
-        ControllerRevision, and tie the pods to our owner (see `pods.hold`). If it is not yet safe to replace `stored`,
-        the replacement is postponed.
+        Remove the owner references through which the garbage collector would delete the PersistentVolumeClaims. Save
+        the new StatefulSet in a ControllerRevision, and tie the pods to our owner (see `pods.hold`). If it is not yet
+        safe to replace `stored`, the replacement is postponed.
         """
         self._memory.followed_up.pop(child.id, None)
         old = stored.to_dict()
@@ -176,8 +176,8 @@ class StatefulSetRules(KindRules):
         candidates = self._pods(child.id.key, LabelSelector.from_dict(spec["selector"]))
         for pod in candidates if child.owns.replace else ():
             self._client.change(pod, partial(pods.hold_misfit, self._owner.latest, name, spec))
-        # Pods that were orphaned under another selector will not be adopted, but they still show how many replicas the
-        # StatefulSet had.
+        # The new StatefulSet will not adopt orphaned pods that match only an earlier selector. But these pods still
+        # show how many replicas the old StatefulSet had.
         candidates += self._client.resource(POD).iterate(
             namespace=child.id.key.namespace, label_selector=_POD_OF_ANY_SET, metadata_only=True
         )
@@ -222,7 +222,7 @@ class StatefulSetRules(KindRules):
     def _check_no_claim_is_larger(self, child: Desired, stored: Object) -> None:
         """Raise if the replacement would lower the size in a claim template below the size of an existing claim."""
         if ("spec", "volumeClaimTemplates") in changes.unchanged(child, stored):
-            return  # our claim templates are unchanged, so any difference from the stored sizes comes from admission
+            return  # our claim templates are unchanged, so only admission control can have changed the stored sizes
         for template, stored_template, _, claim in self._claims(child, stored):
             if claim is not None and claims.size(template) < min(claims.size(stored_template), claims.size(claim)):
                 raise claims.shrinkage(claim, template)
@@ -234,8 +234,8 @@ class StatefulSetRules(KindRules):
             self._client.send(child.kind, child.id, write)
             obstacle = succession.NOT_OBSERVED
         if obstacle:
-            # An earlier attempt to replace the StatefulSet may have tied the pods to our owner. Undo that, because this
-            # wait can be long.
+            # An earlier attempt to replace the StatefulSet may have tied the pods to our owner. Release the pods,
+            # because we may have to wait a long time until the replacement is safe.
             self._release_pods(stored)
             self._poll(child)
             raise Postponed(f"it has to be replaced, but {obstacle}")
@@ -248,7 +248,7 @@ class StatefulSetRules(KindRules):
                 self._client.resource((stored.api_version, stored.kind)).patch(stored.key, patch, subresource="status")
 
     def _detach_claims(self, stored: Object) -> None:
-        """Remove the owner references that would get the claims deleted together with `stored` or its pods.
+        """Remove the owner references through which the claims would be deleted together with `stored` or its pods.
 
         The StatefulSet controller also removes these references, but it might not have processed every claim yet.
         """
@@ -357,7 +357,7 @@ class StatefulSetRules(KindRules):
                 continue
             if claims.size(claim) < claims.size(template):
                 is_done = False
-                if is_ready:  # for an unready StatefulSet, the reason why its pod does not start is the better message
+                if is_ready:  # if the StatefulSet is not ready, it is more useful to report why its pod does not start
                     waiting = waiting or f"the {CLAIM.kind} {claim.name} has to be bound before it can grow"
             elif pending := claims.pending_resize(claim, template):
                 is_done, waiting = False, waiting or pending
@@ -376,7 +376,7 @@ class StatefulSetRules(KindRules):
     # Cleaning up interrupted replacements, in which the new StatefulSet will never be created
 
     def after_prune(self, outcomes: Collection[Outcome]) -> None:
-        """Delete the pods left by the interrupted replacement of a StatefulSet that is no longer desired.
+        """Delete the leftover pods of a StatefulSet if its replacement was interrupted and it is no longer desired.
 
         The pods are deleted only if the StatefulSet itself would have been pruned.
         """
@@ -417,8 +417,8 @@ class StatefulSetRules(KindRules):
         child = ChildId(STATEFUL_SET.group, STATEFUL_SET.kind, key)
         if retention(child, kinds[STATEFUL_SET].owns, annotations) not in deletable:
             return
-        # `key` comes from an annotation that anyone who can edit the owner can change, so it does not prove that the
-        # pods are ours. Also require our saved ControllerRevision, or the pod's reference to the owner.
+        # `key` comes from an annotation of the owner, and anyone with write access to the owner can change it. So `key`
+        # does not prove that the pods are ours. Also require our ControllerRevision, or a pod's reference to the owner.
         held = self._pods(key, f"{HELD_FOR}={key.name}")
         for pod in (pod for pod in held if saved or self._owner.latest.is_referenced_by(pod)):
             self._client.change(pod, partial(pods.abandon, cause))
@@ -438,7 +438,7 @@ class StatefulSetRules(KindRules):
                     yield template, stored_templates[name], ordinal in pods.ordinals(spec), claim
 
     def _claims_of_template(self, stored: Object, name: str) -> Iterator[tuple[int, Object | None]]:
-        """Yield the ordinal and the claim of each replica, followed by the claims that a scale-down has left behind."""
+        """Yield (ordinal, claim) for each replica, and then for each claim that a scale-down has left behind."""
         ordinals = pods.ordinals(stored.to_dict()["spec"])
         for ordinal in count(ordinals.start):
             claim = get_live(

@@ -53,8 +53,8 @@ def check_sizes(child: Desired) -> None:
 def with_stored_sizes(child: Desired, stored: Object) -> Desired:
     """Return `child` with the sizes of the claim templates in `stored`, so that the server accepts the update.
 
-    A size in the manifest that is smaller than the stored size is left as it is. The server then rejects the update. If
-    the stored size is larger only because admission had raised it, the update still succeeds.
+    If the manifest asks for less than the stored size, we keep the manifest's size, and the server rejects the update.
+    The update still succeeds if the stored size is larger only because admission control has raised it.
     """
     spec, present = child.manifest.get("spec", {}), templates(stored["spec"])
 
@@ -75,9 +75,9 @@ def with_stored_sizes(child: Desired, stored: Object) -> Desired:
 def check_not_shrunk(owner: Owner, template: JsonView, claims: Sequence[Object]) -> None:
     """Raise TemporaryError if the manifest tries to shrink claims that we have enlarged.
 
-    The error requires that, for an earlier manifest of `owner`, we enlarged all `claims` beyond the size of `template`.
-    A claim that is larger for any other reason causes no error. There is also no error while the actual capacity of
-    some claim is still below the size of `template`, so the user can lower a request that has not been fulfilled.
+    The error is raised only if we have enlarged all `claims` beyond the size of `template`, for an earlier manifest of
+    `owner`. A claim that is larger for any other reason causes no error. There is also no error while the actual
+    capacity of some claim is below the size of `template`, so the user can lower a request that is not yet fulfilled.
     """
     if claims and all(
         _requested(owner, each) > size(template) and not _lacks_capacity(each, template) for each in claims
@@ -96,7 +96,7 @@ def resize(owner: Owner, template: JsonView, claim: Object) -> Write | None:
 
     Return None if the claim needs no resize, or cannot be resized yet.
 
-    :raises TemporaryError: the claim is paused
+    :raises TemporaryError: the claim needs a resize, but has the annotation pysedna.io/paused
     """
     # As long as a resize has not succeeded, Kubernetes accepts a smaller request.
     takes_back = _requested(owner, claim) > size(template) and _lacks_capacity(claim, template)
@@ -148,7 +148,7 @@ def storage(claim: JsonView) -> str:
 
 
 def size(claim: JsonView) -> Decimal:
-    """Return `storage` in bytes; 0 if it is not a quantity."""
+    """Return the size in bytes that a claim or a claim template requests, or 0 if the size is not a valid quantity."""
     with suppress(ValueError):
         return exact_quantity(storage(claim))
     return Decimal(0)
@@ -162,7 +162,7 @@ def _lacks_capacity(claim: Object, template: JsonView) -> bool:
 def _requested(owner: Owner, claim: Object) -> Decimal:
     """Return the size in bytes that `resize` last requested for `claim` on behalf of `owner`, or 0.
 
-    The claim's spec might have a larger size, because admission can round the request up.
+    The claim's spec might have a larger size, because admission control can round the request up.
     """
     quantity, _, uid = claim.annotations.get(REQUESTED_SIZE, "").partition(" ")
     with suppress(ValueError):

@@ -1,10 +1,10 @@
 """Pure functions that decide what happens to the pods of a StatefulSet that is replaced.
 
 The operator may be killed between deleting the StatefulSet and creating it again, and the owner may be edited or
-deleted meanwhile. So we first *hold* each pod. A held pod has a label by which we can find it again, and an owner
-reference that gets it deleted together with our owner. Once the new StatefulSet exists, we delete each pod that the
-StatefulSet cannot use. We *release* the other pods after the StatefulSet has adopted them, by removing the label and
-the reference.
+deleted meanwhile. So we first *hold* each pod, by giving it a label and an owner reference. The label lets us find the
+pod again. The reference makes the garbage collector delete the pod together with our owner. Once the new StatefulSet
+exists, we delete each pod that the StatefulSet cannot use. When the StatefulSet has adopted the other pods, we
+*release* them by removing the label and the reference.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ def replacement(stored: Object, manifest: Json) -> Replacement:
 
 
 def misfit(pod: Json, spec: Json) -> str:
-    """Return why a StatefulSet with this spec cannot use a pod of the StatefulSet that it replaces; "" if it can.
+    """Return why a new StatefulSet with this spec cannot use a pod of the old StatefulSet, or "" if it can.
 
     The StatefulSet controller cannot repair any of the three possible mismatches. With a changed selector, it does not
     adopt the pod, and fails to create another pod of the same name. With a changed serviceName, it leaves the pod under
@@ -90,9 +90,10 @@ def hold(owner: Owner, stateful_set: Object, pod: Object) -> Write | None:
 
 
 def hold_misfit(owner: Owner, name: str, spec: Json, pod: Object) -> Write | None:
-    """Return the write that holds (labels and ties to `owner`) an ownerless pod that the new StatefulSet cannot use.
+    """Return the write that holds an ownerless pod, if the new StatefulSet cannot use the pod.
 
-    The StatefulSet would adopt such a pod, but could not repair it. Holding the pod lets `let_go` delete it later.
+    The StatefulSet would adopt such a pod, but could not repair it. So we hold the pod, which means that we label it
+    and tie it to `owner`. `let_go` can then delete the pod later.
     """
     is_due = _is_adoptable(name, pod) and tracking.HELD_FOR not in pod.labels and misfit(pod.to_dict(), spec)
     return _hold(owner, name, pod) if is_due else None
@@ -113,7 +114,7 @@ def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
 
 
 def abandon(cause: str, pod: Object) -> Write | None:
-    """Return the write that deletes a pod left by a replacement whose new StatefulSet will never be created."""
+    """Return the write that deletes a leftover pod of a replacement that will never be finished."""
     return None if pod.deletion_timestamp is not None or is_paused(pod) else deletion(pod, cause)
 
 

@@ -105,7 +105,7 @@ def obstacle(child: Desired, stored: Object, new_spec: Json) -> str:
 
 
 def has_status_of_predecessor(stored: Object) -> bool:
-    """Return whether the observedGeneration of `stored` is higher than its generation.
+    """Return whether status.observedGeneration of `stored` is higher than metadata.generation.
 
     After a replacement, a slow StatefulSet controller may retry its last status write for the old StatefulSet. That
     write addresses the object by name, so it can land on the new StatefulSet. The controller never lowers
@@ -156,7 +156,7 @@ def saving(owner: Owner, child: Desired, stored: Object, new: Json) -> Write:
 
 
 def saved_in(revision: Object | None, owner: Owner) -> Saved | None:
-    """Return the content that `saving` stored in `revision`, or None if it is damaged or belongs to another owner."""
+    """Return what the function `saving` stored in `revision`, or None if it is damaged or belongs to another owner."""
     if revision is None:
         return None
     try:
@@ -216,7 +216,7 @@ def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
     spec, desired = dict(result.get("spec", {})), body.get("spec", {})
     if tracking.WHEN_DELETED in predecessor["metadata"].get("annotations", {}):
         spec[_POLICY] = spec.get(_POLICY, {}) | {"whenDeleted": _when_deleted(desired, predecessor)}
-    # With OnDelete, the server would reject the defaulted rollingUpdate that we have copied from the old StatefulSet.
+    # The copy of the old StatefulSet includes a default rollingUpdate. The server would reject it with OnDelete.
     if desired.get("updateStrategy", {}).get("type") == "OnDelete":
         spec["updateStrategy"] = desired["updateStrategy"]
     return result | {"spec": spec | {"replicas": desired.get("replicas", predecessor["spec"]["replicas"])}}
@@ -225,19 +225,19 @@ def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
 def inheriting(creation: Write, body: Json) -> Write:
     """Return the write that creates a StatefulSet from `body`, which has fields that the manifest lacks.
 
-    The write from `disown` has to be sent afterwards, to give up our ownership of those fields.
+    Afterwards, the caller has to send the write that `disown` returns, to give up our ownership of those fields.
     """
     annotations = body["metadata"]["annotations"] | {tracking.DIGEST: _INHERITING}
     return replace(creation, body=body | {"metadata": body["metadata"] | {"annotations": annotations}}, last=False)
 
 
 def is_inheriting(stored: Object) -> bool:
-    """Return whether `stored` was created by `inheriting`, and the write of `disown` has not been sent yet."""
+    """Return whether the write of `inheriting` created `stored`, and the write of `disown` has not been sent yet."""
     return bool(stored.annotations.get(tracking.DIGEST) == _INHERITING)
 
 
 def disown(owner: Owner, child: Desired, stored: Object, saved: Saved | None) -> Write:
-    """Return the write that gives up our ownership of the fields that a new StatefulSet has but its manifest lacks.
+    """Return the write that gives up our ownership of a new StatefulSet's fields that are not in its manifest.
 
     If we kept managing these fields, our next apply would remove them.
 

@@ -1,12 +1,12 @@
 """Gives a container its own IP address without using a network namespace.
 
-A seccomp filter makes the kernel pause each `bind` and `connect` call and send us a user notification, which the code
-calls a *question*. We rewrite the address in the caller's memory if necessary, and then let the call continue. The
-address is replaced with the pod's address in two cases:
+A seccomp filter makes the kernel pause each `bind` and `connect` call and send us a notification. The code calls such a
+notification a *question*. We rewrite the address in the caller's memory if necessary, and then let the call continue.
+The address is replaced with the pod's address in two cases:
 
-- A `bind` is for all interfaces or for a non-loopback address. Because the address is replaced, two pods can listen on
-  the same port, and other machines cannot reach a pod's ports. A `bind` to port 0 is not changed, because such sockets
-  often connect to other machines.
+- The container binds to all interfaces or to a non-loopback address. Because the address is replaced, two pods can
+  listen on the same port, and other machines cannot reach a pod's ports. A `bind` to port 0 is not changed, because
+  such sockets often connect to other machines.
 - A `connect` goes to localhost, and the pod itself listens on the requested port.
 """
 
