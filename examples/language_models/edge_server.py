@@ -24,10 +24,11 @@ from sedna_worker import InferenceCounters, settings
 from transformers import AutoModelForCausalLM, AutoTokenizer
 
 THRESHOLD = float(settings.hem_parameters["threshold"])
+DTYPE = settings.get("DTYPE", "float32")
 STARTED = int(time.time())
 
 tokenizer = AutoTokenizer.from_pretrained(settings.model_url)
-model = AutoModelForCausalLM.from_pretrained(settings.model_url, dtype=torch.float32, device_map="auto")
+model = AutoModelForCausalLM.from_pretrained(settings.model_url, dtype=DTYPE, device_map="auto")
 generating = threading.Lock()
 cloud = openai.OpenAI(
     base_url=f"http://{settings.big_model_ip}:{settings.big_model_port}/v1",
@@ -51,6 +52,7 @@ class Message(BaseModel):
     def plain(self) -> dict[str, str]:
         """Return the message as chat templates expect it: with one text, and with the older name of the role."""
         text = self.content if isinstance(self.content, str) else "\n".join(part.text for part in self.content)
+        text = text.encode(errors="replace").decode()  # JSON can hold half of a character, which the tokenizer rejects
         return {"role": "system" if self.role == "developer" else self.role, "content": text}
 
 
@@ -58,9 +60,9 @@ class Chat(BaseModel):
     """Other fields of a request are ignored: both models always choose the most likely token."""
 
     messages: list[Message] = Field(min_length=1)
-    max_tokens: int = Field(256, gt=0)
+    max_tokens: int | None = Field(None, gt=0)
     max_completion_tokens: int | None = Field(None, gt=0)
-    stream: bool = False
+    stream: bool | None = None
 
 
 class Answer(BaseModel):
@@ -114,19 +116,23 @@ def ask_cloud(messages: list[dict[str, str]], max_tokens: int) -> Answer | None:
 @app.get("/v1/models")
 def list_models() -> Response:
     """Clients ask for this list first. A request may name any model, because the edge chooses who answers."""
-    entry = {"id": settings.service_name, "object": "model", "created": STARTED, "owned_by": settings.namespace}
-    return JSONResponse({"object": "list", "data": [entry]})
+    return JSONResponse({"object": "list", "data": [describe_model(settings.service_name)]})
+
+
+@app.get("/v1/models/{name}")
+def describe_model(name: str) -> dict[str, object]:
+    return {"id": name, "object": "model", "created": STARTED, "owned_by": settings.namespace}
 
 
 @app.post("/v1/chat/completions")
 def complete(chat: Chat) -> Response:
     messages = [message.plain() for message in chat.messages]
-    max_tokens = chat.max_completion_tokens or chat.max_tokens
+    max_tokens = chat.max_completion_tokens or chat.max_tokens or 256
     own, confidence = ask_small_model(messages, max_tokens)
     is_hard = confidence < THRESHOLD
     answer = ask_cloud(messages, max_tokens) if is_hard else own
     counters.count(hard=is_hard, cloud_unreachable=answer is None)
-    return respond(answer or own, stream=chat.stream)
+    return respond(answer or own, stream=bool(chat.stream))
 
 
 def respond(answer: Answer, *, stream: bool) -> Response:
@@ -150,7 +156,7 @@ def respond(answer: Answer, *, stream: bool) -> Response:
 
 
 @app.exception_handler(RequestValidationError)
-def refuse(request: Request, error: RequestValidationError) -> Response:
+def reject(request: Request, error: RequestValidationError) -> Response:
     """Clients show the reason only if it has OpenAI's format."""
     message = "; ".join(f"{'.'.join(map(str, each['loc']))}: {each['msg']}" for each in error.errors())
     return JSONResponse({"error": {"type": "invalid_request_error", "message": message}}, 400)

@@ -17,7 +17,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -46,6 +46,7 @@ class Service:
     """The JointInferenceService of service.yaml. `directory` has the files of the nodes."""
 
     client: Client
+    kubeconfig: str
     directory: Path
     last_shown: str = ""
 
@@ -77,7 +78,7 @@ class Service:
                 if done:
                     return
                 sizes = (f"{node.name} {megabytes(node / 'var')} MB" for node in sorted(self.directory.glob("nodes/*")))
-                spinner.update(f"downloaded: {', '.join(sizes)}")
+                spinner.update(f"models on the nodes: {', '.join(sizes)}")
                 time.sleep(1)
 
     def metrics(self, answers: int) -> dict[str, str]:
@@ -137,7 +138,7 @@ def running_service(directory: Path) -> Iterator[Service]:
         with running_manager(cluster.kubeconfig, directory / "manager.log"):
             for manifest in manifests():
                 cluster.client.resource(manifest["apiVersion"], manifest["kind"]).create(manifest)
-            service = Service(cluster.client, directory)
+            service = Service(cluster.client, cluster.kubeconfig, directory)
             service.wait_until(lambda: is_running(service.status()))
             yield service
 
@@ -192,10 +193,14 @@ def serve(directory: Path) -> None:
     console.print("Start the service. The first run downloads 1 GB of models.", style="bold")
     with running_service(directory) as service:
         url = service.api("edge").base_url
-        question = {"model": "chat", "messages": [{"role": "user", "content": "Who painted The Scream?"}]}
+        question = {"model": "chat", "messages": [{"role": "user", "content": "Who composed The Magic Flute?"}]}
         console.print(f"The edge serves the OpenAI chat API at {url} until you press Ctrl-C.", style="bold")
         console.print(f"  curl {url}chat/completions --json '{json.dumps(question)}'")
-        threading.Event().wait()
+        console.print("To look at the service or to ship another model with kubectl:", style="bold")
+        console.print(f"  export KUBECONFIG={service.kubeconfig}")
+        with suppress(KeyboardInterrupt):
+            threading.Event().wait()
+    console.print("The service has stopped.")
 
 
 def demonstrate(directory: Path) -> None:

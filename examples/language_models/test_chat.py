@@ -45,8 +45,11 @@ def test_only_hard_questions_go_to_the_cloud_and_the_edge_answers_them_without_i
 def test_the_edge_lists_its_model_and_accepts_text_in_parts(service: Service) -> None:
     with service.api("edge") as edge:
         [model] = edge.models.list().data
+        assert edge.models.retrieve(model.id) == model
         messages: Any = [{"role": "user", "content": [{"type": "text", "text": EASY}]}]
-        assert text(edge.chat.completions.create(model=model.id, messages=messages)) == text(ask(edge, EASY))
+        assert text(edge.chat.completions.create(model=model.id, messages=messages, max_tokens=None)) == text(
+            ask(edge, EASY)
+        )
 
 
 @pytest.mark.parametrize(
