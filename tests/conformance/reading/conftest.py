@@ -28,8 +28,7 @@ def embedded_cluster() -> Iterator[LocalCluster]:
 @pytest.fixture
 def api(cluster: Cluster) -> Iterator[Api]:
     official = config.new_client_from_config(cluster.kubeconfig)
-    credentials: dict[str, str] = {}
-    official.update_params_for_auth(credentials, [], ["BearerToken"], "", "GET", None)
+    credentials = {each["key"]: each["value"] for each in official.configuration.auth_settings().values()}
     with closing(Api(cluster.address, official.rest_client.pool_manager, credentials)) as api:
         yield api
 

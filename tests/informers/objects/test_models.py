@@ -5,6 +5,7 @@ import dataclasses
 import importlib
 import pkgutil
 from datetime import UTC, datetime
+from importlib.metadata import version
 from typing import Any, ClassVar
 
 import kubernetes.client as official
@@ -172,8 +173,10 @@ def test_the_kinds_of_both_libraries_agree_with_the_resources_of_lightkube():
     members = [member for module in modules for member in vars(importlib.import_module(module.name)).values()]
     resources = [member for member in members if hasattr(member, "_api_info") and hasattr(member, "metadata")]
     official_kinds = {official_kind(name) for name in dir(official)}
+    # Version N of the official client has the kinds of Kubernetes 1.N.
+    official_is_older = int(version("kubernetes").split(".")[0]) < int(version("lightkube-models").split(".")[1])
     assert len(resources) > 50
     for resource in resources:
         expected = resource._api_info.resource.api_version, resource._api_info.resource.kind
         assert kind_of(resource) == expected
-        assert expected in official_kinds or not expected[0].endswith("v1")
+        assert expected in official_kinds or not expected[0].endswith("v1") or official_is_older
