@@ -16,7 +16,7 @@ from pysedna.controller.diff.report import Preview
 from pysedna.controller.diff.runner import Runner
 from pysedna.controller.helpers.ownership import owner_reference
 from pysedna.controller.loop.predicates import label_selector
-from pysedna.testing import reconcile_once
+from pysedna.testing import LocalCluster, reconcile_once
 from tests.controller.children.apps import APP, definition
 from tests.controller.diff.previewing import (
     CONFIG_MAP,
@@ -32,6 +32,7 @@ from tests.controller.diff.previewing import (
     workload,
 )
 from tests.support.cluster import Cluster
+from tests.support.waiting import eventually
 
 CRD, GADGET = ("apiextensions.k8s.io/v1", "CustomResourceDefinition"), ("diff.example.com/v1", "Gadget")
 CLAIM = ("v1", "PersistentVolumeClaim")
@@ -280,7 +281,7 @@ def database(size: str = "1Gi", image: str = "db:1", service: str = "db", **fiel
     return children([child(STATEFUL_SET, "db", spec=spec | fields)])
 
 
-def test_the_outcomes_for_a_stateful_set_are_told_apart(site: Site) -> None:
+def test_the_outcomes_for_a_stateful_set_are_told_apart(site: Site, cluster: Cluster) -> None:
     site.run(database())
     stored = site.client.resource(STATEFUL_SET).get(f"{site.namespace}/db")
     template = stored.to_dict()["spec"]["template"]
@@ -290,7 +291,9 @@ def test_the_outcomes_for_a_stateful_set_are_told_apart(site: Site) -> None:
         "metadata": template["metadata"] | metadata,
         "spec": template["spec"] | {"subdomain": "db", "volumes": volumes},
     }
-    with suppress(AlreadyExistsError):  # not every cluster runs the StatefulSet controller
+    if isinstance(cluster, LocalCluster):  # its StatefulSet controller would replace a pod that we create
+        eventually(lambda: site.client.resource(STATEFUL_SET).get(stored.key).get("status", {}).get("replicas"))
+    else:
         site.client.resource("v1", "Pod").create(pod)
     for function, expected in [
         (database(size="2Gi"), ""),
