@@ -107,7 +107,7 @@ def test_the_kustomization_in_the_guide_sets_images_namespace_and_options(tmp_pa
         kustomization["images"].append({"name": f"kubeedge/sedna-{name}", "newName": name, "newTag": "1"})
     found = customized(tmp_path, kustomization)
     options = options_of(found["manager"])
-    assert options["hub_image"] == "pysedna-hub:0.1.0"
+    assert options["hub_image"] == "registry.example.com/pysedna-hub:0.1.0"
     assert found["manager"]["image"] == found["tunnel"]["image"] == "registry.example.com/pysedna:0.1.0"
     assert (found["lc"]["image"], found["kb"]["image"]) == ("lc:1", "kb:1")
     assert (options["storage_initializer_image"], options["log_format"]) == ("storage-initializer:1", "json")
