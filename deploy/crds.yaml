@@ -2303,8 +2303,8 @@ spec:
             description: |-
               The observed state. The last entry in `conditions` describes the current state of the job.
 
-              While the job is waiting to train, `enoughSamplesTime` is the time since which its Dataset has had enough new
-              samples.
+              While the job is waiting to train, `enoughSamplesTime` is the time at which the job's Dataset first had enough new
+              samples to trigger a training.
             type: object
             properties:
               conditions:

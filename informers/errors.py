@@ -183,7 +183,8 @@ class ApiError(RequestError):
 
     @property
     def retriable(self) -> bool:
-        # If an object is too large for etcd, the error has code 500 and one of these messages. A retry would fail too.
+        # If an object is too large for etcd, the error has code 500 and contains one of the two phrases below. A retry
+        # would fail too.
         too_large = "request is too large" in self.message or "larger than max" in self.message
         return self.status == 429 or (self.status >= 500 and not too_large)
 
@@ -342,7 +343,7 @@ class InternalError(ApiError):
 
 
 class ServiceUnavailableError(ApiError):
-    """No API server is available. Either the API server reported this, or a load balancer or proxy answered for it."""
+    """No API server is available. The response came from the API server itself, or from a load balancer or proxy."""
 
     default_status, default_reason = 503, "ServiceUnavailable"
 

@@ -61,8 +61,8 @@ def find_escaped(text: str, values: Collection[str]) -> list[tuple[int, int]]:
 def _find(text: str, values: set[str], layers: int, searched: dict[str, int]) -> Iterator[tuple[int, int]]:
     """Yield the matches in `text`, and in the texts that result from decoding up to `layers` layers of escapes.
 
-    `searched` prevents repeated work. Its keys are the texts that were already searched, and each value is the `layers`
-    argument of that search.
+    The dict `searched` prevents repeated work. It maps each text that was already searched to the number of layers
+    that the search of that text was allowed to decode.
     """
     if searched.get(text, -1) >= layers:
         return

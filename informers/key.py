@@ -81,8 +81,8 @@ def as_key(key: Any) -> ObjectKey:
 
     Raises TypeError if the value is not a `KeyLike`, and ValueError if it is a malformed string.
     """
-    # An ObjectKey that was built from a model's metadata may have None as its namespace. Such a key skips this early
-    # return, so that the code below can replace None by "".
+    # An ObjectKey that was built from a model's metadata may have None as its namespace. Do not return such a key
+    # unchanged, because the code further down must replace None by "".
     if type(key) is ObjectKey and key.namespace is not None:
         return key
     if isinstance(key, str):

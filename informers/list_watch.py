@@ -125,7 +125,7 @@ class Outage:
     def take_turn(self, now: float, pause: float) -> float:
         """Return 0 if the caller may try to connect now, or else the number of seconds to wait before asking again.
 
-        The returned wait is always shorter than `pause`.
+        `pause` is the number of seconds between two connection attempts. The returned wait is always shorter than that.
         """
         turn = self._next_turn
         if turn is None:
@@ -139,9 +139,9 @@ class Outage:
 class ListWatch(Protocol):
     """The source from which a reflector lists and watches objects.
 
-    The `timeout` arguments limit the duration of a list request, or the time to open a watch. A list request may take
-    longer than its timeout as long as it makes progress. Implementations derive from this class and need to define only
-    `list` and `watch`.
+    The `timeout` arguments limit the seconds that a list request, or the opening of a watch, may take. A list request
+    may exceed its timeout, provided that the download keeps making progress. Implementations derive from this class and
+    need to define only the methods `list` and `watch`.
     """
 
     description: str = ""

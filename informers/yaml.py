@@ -129,9 +129,10 @@ def dump_all(documents: Iterable[object]) -> str:
 
 
 def _read_json(text: str | bytes, otherwise: YAMLError) -> Document:
-    """Parse `text` as JSON after the YAML parser has rejected it. Raise `otherwise` if it is not valid JSON either.
+    """Parse `text` as JSON after the YAML parser has rejected it.
 
-    Some JSON is not valid YAML 1.1, for example a string with an emoji that is escaped as a surrogate pair.
+    Some JSON is not valid YAML 1.1, for example a string with an emoji that is escaped as a surrogate pair. If `text`
+    is not valid JSON either, raise the YAML error that is passed as `otherwise`.
     """
     try:
         return Document(msgspec.json.decode(text), {(): 1})

@@ -39,16 +39,23 @@ class Config:
     The value must be a whole number of seconds.
     """
     renew_deadline: float = 10.0
-    """How long a leader continues to lead after it sent its last acknowledged renewal."""
+    """How long a leader continues to lead without renewing the lease.
+
+    The seconds count from when the leader sent the last renewal that the server acknowledged.
+    """
     retry_period: float = 2.0
     """The time between the starts of two consecutive attempts to acquire or renew the lease."""
     request_timeout: float | None = None
     """The timeout of one request to the lock.
 
-    None means (renew_deadline - retry_period) / 2, which leaves time for a second attempt before the renew deadline.
+    If the value is None, the timeout is (renew_deadline - retry_period) / 2 seconds. That default leaves time for a
+    second attempt before the renew deadline.
     """
     jitter: float = 1.2
-    """Candidates wait a random extra time of up to this many retry periods, so that they do not all try at once."""
+    """The maximum random delay that a candidate adds between its attempts, as a multiple of `retry_period`.
+
+    The delay keeps the candidates from all trying to acquire the lease at once.
+    """
 
     @property
     def attempt_timeout(self) -> float:
@@ -137,8 +144,9 @@ class Config:
 
         The calculation assumes that the API server responds. The result is
         L / (1 - drift) + 2 R (1 + J) / (1 - drift) + 3 latency, where L is the lease duration, R the retry period and
-        J the jitter. The first part of the sum is the wait for the lease to expire. The second part covers one polling
-        interval before that wait and one after it. The third part covers three requests.
+        J the jitter. The first part of the sum is the wait for the lease to expire. The second part covers two polling
+        intervals: one until the candidate sees the leader's last write, and one until the candidate notices that the
+        lease has expired. The third part covers three requests.
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
         :param latency: the maximum duration of a request, in seconds

@@ -11,15 +11,16 @@ requests. The caller sends the requests, and reports the results to the state ma
 
 These rules make the election safe:
 
-- A leader's deadline counts from when its last acknowledged write was *sent*. The term ends at the deadline.
+- A leader's term ends at a deadline. The deadline counts from the time at which the leader *sent* its last write that
+  the server acknowledged.
 - A candidate takes over only after it has seen the record unchanged for one lease duration. The candidate uses the
   duration that the *holder* wrote to the record, and measures it on its own clock. A change of the uid, the
   resourceVersion or any other field restarts the wait. The timestamps in the record are informational, and are never
   compared with a clock.
 - Each write specifies the version that it replaces, so only one of several competing candidates can win.
-- The core remembers the renew time of each of its recent writes, and treats a record as its own only if the record has
-  one of those renew times. So the core can tell itself apart from another process with the same identity, and it
-  recognizes its own write even if the response was lost.
+- The state machine remembers the renew time of each of its recent writes, and treats a record as its own only if the
+  record has one of those renew times. So it can tell its own writes apart from the writes of another process with the
+  same identity, and it recognizes its own write even if the response was lost.
 - A leader that sees another holder stops at once.
 - If the Lease is missing, it might have been deleted while its leader is still active. So creating the Lease does not
   start a term. Like any other candidate, the creator must see the new record unchanged for one lease duration before it
@@ -75,7 +76,8 @@ class Record:
     origin: object = field(default=None, compare=False, repr=False)
     """Private data of the lock implementation, such as the Lease object from which this record was read.
 
-    The elector copies the data to the record that replaces this one, so the lock gets the data back in `update`.
+    When the elector builds the record that replaces this record, it copies the data. The lock therefore gets the data
+    back when its method `update` is called.
     """
     table: Mapping[str, str] = field(default_factory=dict, hash=False)
     """The named entries in which sharded replicas record which buckets of keys they hold. Empty without sharding."""
@@ -285,8 +287,8 @@ class ElectorCore:
     def on_release_response(self, record: Record, now: float) -> None:
         """Process the response to the write that released the lock.
 
-        The core forgets its earlier writes. A write that is still in flight can no longer succeed, because the release
-        has changed the lock's version.
+        The state machine forgets its earlier writes. A write that is still in flight can no longer succeed, because the
+        release has changed the lock's version.
         """
         self._observe(record, now)
         self._writes.clear()
@@ -303,8 +305,8 @@ class ElectorCore:
         """Return when to make the next attempt.
 
         The result is the time `planned`, or a later time if the server asked the client to wait `retry_after` seconds.
-        That extra wait is limited. A leader makes its attempt early enough to get the response before its term ends,
-        and a candidate waits for one lease duration at most.
+        However, the server's request is followed only up to a limit. A leader makes its attempt early enough to get the
+        response before its term ends, and a candidate waits for one lease duration at most.
         """
         latest = now + self.config.lease_duration
         if self.term is not None:

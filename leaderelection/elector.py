@@ -66,7 +66,8 @@ class LeaderElector:
     leads in the meantime. The lease is *lost* if it is not renewed by its deadline, or if the elector sees another
     holder. Once the lease is lost, the elector neither renews nor releases the lock.
 
-    The other callbacks run on the elector's own threads, so they must return quickly. Their exceptions are logged.
+    All callbacks except `on_started_leading` run on the elector's own threads, so they must return quickly. If they
+    raise an exception, the exception is logged.
 
     This class follows client-go's `tools/leaderelection`. In a cluster, use a `LeaseLock` as the lock.
 
@@ -362,8 +363,8 @@ class LeaderElector:
                     return False
                 stall = max(now - wake_at, 0.0)
                 wake_at = math.inf
-                # If the lease was just lost, skip the wait, because the callbacks learn of the loss only when this
-                # `with` block ends.
+                # If the lease was just lost, do not wait below. The elector's callbacks are told about the loss only
+                # when the enclosing `with` block ends, so waiting would delay them.
                 if core.term is not None or leadership.over:
                     deadline = math.inf if core.term is None else core.term.deadline
                     wake_at = min(now + WAKE_INTERVAL, give_up_at, deadline)
@@ -528,8 +529,9 @@ class LeaderElector:
     def _core_locked(self) -> Iterator[ElectorCore]:
         """Yield the election's state machine (`_core`) while holding the condition `_changed`.
 
-        When the block ends, this method releases `_changed`. It then tells the callbacks what changed in the block, for
-        example that there is a new leader or that the lease was lost.
+        When the caller's `with` block ends, this method releases `_changed`. The method then calls the elector's
+        callbacks to report what changed in the block, for example that there is a new leader or that the lease was
+        lost.
         """
         with self._changed:
             yield self._core
@@ -538,7 +540,10 @@ class LeaderElector:
             call()
 
     def _settle(self) -> list[Callable[[], None]]:
-        """Update the `Leadership` from `_core`. Return the callbacks that the caller must run after unlocking."""
+        """Bring the worker's `Leadership` object up to date with the election's state machine (`_core`).
+
+        Return the callbacks that the caller must run after it has released the condition `_changed`.
+        """
         calls: list[Callable[[], None]] = []
         term, leadership = self._core.term, self._leadership
         if term is not None:

@@ -58,7 +58,7 @@ def fenced_update(
     :raises NotLeading: the term has ended. If a later leader has written the object, the error is a `Superseded`
     :raises ConflictError: the object was changed during each of several attempts
     """
-    # Use the untyped resource, because a model would drop the fields that its class does not define.
+    # Read and write untyped objects, because decoding into a model class would drop fields that the class lacks.
     key, untyped = as_key(key), resource.untyped()
 
     def attempt() -> Object:
@@ -72,8 +72,9 @@ def fenced_update(
             uid, version = stored.uid, stored.resource_version
             draft = stored.to_dict()
         not_coroutine(change(draft), "change")
-        # `change` might have replaced the metadata. Restore the namespace, name, uid and resourceVersion, so that the
-        # write replaces exactly the version of the object whose fencing token was checked above.
+        # The caller's function `change` might have replaced the metadata. Restore the namespace, name, uid and
+        # resourceVersion, so that the write replaces exactly the version of the object whose fencing token was checked
+        # above.
         metadata = draft["metadata"] = dict(draft.get("metadata") or {})
         metadata.update(namespace=key.namespace, name=key.name, uid=uid, resourceVersion=version)
         annotation = {FENCING_ANNOTATION: str(leadership.token.resource_version)}

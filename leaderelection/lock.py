@@ -98,7 +98,8 @@ class Lock(Protocol):
     def update(self, record: Record, version: Version, timeout: float) -> Record:
         """Replace the record if its version is `version`, and return it as stored.
 
-        `record.origin` has the value that this lock set when it returned `version` from `get`, `create` or `update`.
+        The field `record.origin` carries this lock's private data. It is copied from the record with the version
+        `version`, which this lock returned earlier from `get`, `create` or `update`.
 
         :param record: the holder, duration and times to store
         :param version: the version of the record on which the change is based
@@ -194,7 +195,8 @@ class LeaseLock(WatchableLock, PatchableLock):
         lease["apiVersion"], lease["kind"] = "coordination.k8s.io/v1", "Lease"
         metadata = lease.setdefault("metadata", {})
         metadata.update(namespace=self.key.namespace, name=self.key.name)
-        # The uid and the resourceVersion are preconditions. The uid detects a Lease that was deleted and re-created.
+        # The API server applies the update only if the uid and the resourceVersion match the stored Lease. Comparing
+        # the uid detects a Lease that was deleted and re-created.
         metadata.update(uid=version.uid, resourceVersion=version.resource_version)
         lease["spec"] = {**(lease.get("spec") or {}), **_spec(record)}
         _annotate(lease, record)
@@ -216,8 +218,8 @@ class LeaseLock(WatchableLock, PatchableLock):
                 return _record(self._leases.patch(self.key, _json_patch(patch), type="json", timeout=timeout))
             except (ConflictError, InvalidError, NotFoundError) as error:
                 # The API server returns status 422 both if a "test" operation of the JSON patch fails and if the
-                # patched Lease is invalid. Only the first case is a conflict. The error for an invalid Lease can be
-                # recognized by its non-empty `causes`.
+                # patched Lease is invalid. Only a failed "test" operation is a conflict. The error for an invalid Lease
+                # can be recognized by its non-empty attribute `causes`.
                 if isinstance(error, InvalidError) and error.causes:
                     raise
                 raise LockConflict(f"{self} was changed or deleted in the meantime") from error

@@ -37,7 +37,7 @@ class ElectorMetrics(Protocol):
     def margin(self, seconds: float) -> None:
         """Report how much of the safety margin (`Config.margin`) is left after the longest stall of the current term.
 
-        A stall is a pause of the process. The elector measures it as the delay with which its thread wakes from a wait.
+        A stall is a pause of the process. The elector measures a stall by how late its thread wakes from a timed wait.
 
         :param seconds: the margin minus the stall. A negative value means that two leaders can act at the same time
         """

@@ -36,8 +36,8 @@ class ReleaseWatcher:
     def follow(self, version: Version) -> None:
         """Watch for changes after `version`, unless the lock is being watched already. Does not block.
 
-        If the watch has failed, the next call starts a new watch, provided that the server's Retry-After time has
-        passed. If the server answered that watching is forbidden, no further watch is started.
+        If the watch has failed, the next call of this method starts a new watch, provided that the server's Retry-After
+        time has passed. If the server answered that watching is forbidden, no further watch is started.
         """
         if self._lock is None or (self._thread is not None and self._thread.is_alive()):
             return
@@ -77,5 +77,6 @@ class ReleaseWatcher:
             else:
                 _log.debug("%s: the watch failed: %s", self._name, describe(error))
             if isinstance(error, LockError):
-                # Honour Retry-After by waiting here. `follow` starts no new watch while this thread is alive.
+                # Keep this thread alive for the Retry-After time that the server asked for. That delays the next watch,
+                # because the method `follow` starts no new watch while this thread is alive.
                 self._closed.wait(error.retry_after)

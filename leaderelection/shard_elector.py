@@ -153,9 +153,9 @@ class ShardElector(LeaderElector):
         if self._attempting:
             self._watch_table()
         with self._changed:
-            # The watch might have reported a change of the lock during this attempt. `_on_lock_change` then used this
-            # replica's buckets at that time to decide whether a write is needed. The attempt might have changed the
-            # buckets since, so decide again.
+            # The watch might have reported a change of the lock during this attempt. The watch's callback
+            # (`_on_lock_change`) then decided whether a write is needed, based on the buckets that this replica held at
+            # that moment. The attempt might have changed those buckets since, so decide again.
             if self._watched is not None and self._core.should_write(self._watched):
                 self._write_soon()
             self._watched = None

@@ -20,16 +20,17 @@ As long as `Config.margin` is not negative, no two replicas hold a bucket at the
 - A member holds a bucket only after it has added the bucket to its entry and that write was acknowledged. The member
   then lists the bucket in every write until the work on the bucket has ended. A member holds no buckets after its
   deadline. The deadline counts from the time at which the member *sent* its last acknowledged write.
-- A claim takes a bucket only if no remaining entry lists that bucket. After the table was read, only another claim
-  could have taken the bucket. That other claim would have changed the roster, so the later claim fails.
-- Each write tests the member's own entry, or the roster if the member has no entry yet. So a write that arrives late
-  cannot undo a newer write.
+- A claim takes a bucket only if none of the entries that stay in the table lists that bucket. Between reading the table
+  and sending the claim, another member could take the bucket only with a claim of its own. That member's claim would
+  change the roster, so the later claim would fail.
+- Each write succeeds only if the member's own entry is unchanged. If the member has no entry yet, the roster (the list
+  of all entries) must be unchanged instead. So a write that arrives late cannot undo a newer write.
 - A process removes another member's entry in only two cases: the member has left, or the process has seen the entry
-  unchanged for the entry's lease duration. The process measures that time on its own clock. The removal tests the
-  entry, so it fails if the member has renewed in the meantime.
+  unchanged for the entry's lease duration. The process measures that time on its own clock. The removal is conditional
+  on the entry being unchanged, so it fails if the member has renewed in the meantime.
 - Every write changes the lock's renew time, and the lock's lease duration is the longest lease duration in the table.
-  So to a plain elector, the lock appears to have a live leader until every member has left or expired. A member stops
-  if it sees a holder other than `SHARDED`.
+  So to an elector without sharding, the lock appears to have a live leader until every member has left or expired. A
+  member stops if it sees that the lock's holder is not the special identity `SHARDED`.
 - A replica starts a new, empty table only in situations in which an elector without sharding could acquire the lock.
 - An entry might be unreadable, or might be missing although the roster names it. The member that wrote the entry might
   then hold any bucket. Such an entry is treated as listing all buckets, and expires after the lock's lease duration.
@@ -65,7 +66,8 @@ BUCKETS = 128
 LEADER = BUCKETS
 """An extra bucket without keys. The replica that holds it is the leader.
 
-This bucket is not counted when the buckets are divided among the replicas, and its holder is never asked to give it up.
+The leader's bucket is not counted when the buckets are divided among the replicas, and the replica that holds this
+bucket is never asked to give it up.
 """
 SHARDED = "pysedna.io/sharded"
 """The holder identity that a lock has while it stores a table of sharded replicas."""
@@ -202,7 +204,7 @@ class ShardCore(ElectorCore):
         A claim is a write that takes free buckets, removes expired entries or repairs the list of members (the roster).
         A claim can be rejected with a conflict. The member must then still send a renewal before its deadline. If the
         remaining time is too short for both a claim and a renewal, the members avoid conflicts by taking turns. In that
-        case, this member sends a claim only if `_is_next` returns True.
+        case, this member sends a claim only when it is this member's turn, which the method `_is_next` decides.
         """
         self.expire(now)
         if self.term is None or self.observed is None or self._gone or self._must_read:
@@ -362,8 +364,8 @@ class ShardCore(ElectorCore):
     def _is_listed(self) -> bool:
         """Return whether this member's entry, as last observed, is up to date and lists all buckets in `held`.
 
-        A renewal copies `held` to the entry, but is not allowed to add a bucket to the entry. So a renewal is safe only
-        if this method returns True.
+        A renewal writes the buckets that this member holds (`held`) to the member's entry in the table. A renewal must
+        never add a bucket to the entry, so it is safe only if this method returns True.
         """
         return self._is_up_to_date(self.table) and self.held <= self.table[self.name].buckets
 

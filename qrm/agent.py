@@ -186,8 +186,8 @@ class Agent:
                     backend.close()
                 except (QrmError, OSError) as error:
                     _log.error("cannot stop %s properly: %s", name, error)
-        # Stop the pod source last, because that can take seconds. If a second Ctrl-C aborts the shutdown during that
-        # time, the backends have already undone their changes.
+        # Stop the pod source last, because stopping it can take seconds. If the user presses Ctrl-C again during that
+        # time and so aborts the shutdown, the backends have already undone their changes.
         self._pods.stop()
 
     def status(self) -> AgentStatus:
@@ -318,9 +318,10 @@ class Agent:
             # Notify the tracker before reporting anything, because the next kill may follow within milliseconds.
             self._tracker.on_kills([kill.pid for kill in kills if source.local_ids])
         finally:
-            # `on_kills` has made only the urgent changes, so schedule a full sync. Delay the sync until the killed
-            # process has exited, because a sync needs memory and could otherwise cause the next kill. If the container
-            # survived the kill, wait longer, so that repeated kills in that container do not each cause a sync.
+            # The tracker's `on_kills` method makes only the urgent changes, so schedule a full sync of all backends.
+            # Delay the sync until the killed process has exited, because a sync needs memory and could otherwise cause
+            # another OOM kill. If the killed process's container is still running, use a longer delay, so that repeated
+            # kills in that container do not each cause a sync.
             ended = len(self._tracker.containers) < len(containers)
             self._queue.add_after(_SYNC, SETTLE_SECONDS if ended else RETRY_SECONDS)
             if not source.local_ids:

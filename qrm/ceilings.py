@@ -1,8 +1,8 @@
 """`Ceilings`: the highest priority that the pods of each namespace may have.
 
 Anyone who can create a pod can write its annotations and give it a system priority class, so a pod's own fields cannot
-be trusted. The ceilings therefore come from the options of the agent and the webhook. Only an administrator can change
-those options. `qrm.qos.priority_of` enforces the ceilings.
+be trusted. Each namespace therefore has a ceiling, which is set in the options of the node agent and the webhook. Only
+an administrator can change those options. The function `qrm.qos.priority_of` enforces the ceilings.
 """
 
 from __future__ import annotations
@@ -71,4 +71,4 @@ class Ceilings:
 
 
 DEFAULT_CEILINGS = Ceilings()
-"""The ceilings if none are configured."""
+"""The highest priority in each namespace, unless an administrator configures other limits."""

@@ -157,7 +157,7 @@ class CgroupFinder:
         self.root = root
         self._found: dict[str, str] = {}
         self._pods: dict[str, str] = {}
-        self._walked = False  # whether `_walk` has run since the last call of `find` began
+        self._walked = False  # whether the cgroup hierarchy has been scanned since the last call of `find` began
 
     def find(self, containers: Iterable[str]) -> dict[str, str]:
         """Return the cgroups of `containers`, as {container ID: path}.
@@ -178,7 +178,8 @@ class CgroupFinder:
         Call `find` first. The cgroups of CRI-O's container monitor (conmon) are left out.
         """
         if pod.starting and pod.uid not in self._pods and not self._walked:
-            # The pod might have processes although its status lists no running container, as during a postStart hook.
+            # Scan for the pod's cgroup. A starting pod might have processes although its status lists no running
+            # container, for example during a postStart hook.
             self._walk()
         listed = {self._found[container] for container in pod.containers.values() if container in self._found}
         # The cgroup of a static pod is not named after the mirror pod's UID. If no cgroup has the pod's UID, use the

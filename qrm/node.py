@@ -154,13 +154,16 @@ class Node:
 
 
 class _PluginState:
-    """A `Backend` that frees a deleted pod's memory in the plugin if the resource manager has missed the deletion."""
+    """A `Backend` that makes the memory plugin free the allocations of deleted pods.
+
+    This is needed when Katalyst's resource manager misses a deletion, and so never tells the plugin about it.
+    """
 
     def __init__(self, plugin: MemoryPlugin) -> None:
         self.sync = plugin.sync
 
     def remove(self, uid: str) -> None:
-        """Do nothing, because the plugin removes the pod from its own state."""
+        """Do nothing, because the memory plugin drops a removed pod's allocations itself."""
 
     def close(self) -> None:
         """Do nothing: `Node.stop` stops the plugin."""

@@ -147,9 +147,9 @@ def priority_of(
     other invalid value is treated as unset. A critical pod without a valid priority gets `LAST`. A node-critical pod
     gets `IGNORED` instead, because the kubelet already protects it.
 
-    No pod gets a priority above `ceiling`. A pod may opt out with `IGNORED` only if `ceiling` is 300. Without this
-    rule, a Guaranteed pod could opt out to keep the low `oom_score_adj` that the kubelet gave it. The pod would then
-    outlive more important pods.
+    No pod gets a priority above `ceiling`. A pod may opt out of priorities, by asking for `IGNORED`, only if `ceiling`
+    is 300. If any pod could opt out, a Guaranteed pod could do so to keep the low `oom_score_adj` that the kubelet gave
+    it. That pod would then outlive more important pods.
 
     :param annotations: the pod's `metadata.annotations`
     :param ceiling: the highest priority that the pod may have; see `Ceilings`

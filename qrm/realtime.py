@@ -1,9 +1,9 @@
 """Keep this process responsive on a node that has run out of memory.
 
 Before the kernel kills a process, it drops every page that it can read from disk again, including the agent's code.
-After the kill, the process that caused the memory shortage keeps allocating, and soon uses up the freed memory. By
-then, the agent must have raised the `oom_score_adj` of the containers that should be killed next. So the agent cannot
-afford to wait for the disk or for a CPU.
+After the kill, the process that caused the memory shortage keeps allocating, and soon uses up the freed memory. Before
+the memory runs out again, the agent must raise the `oom_score_adj` of the containers that should be killed next. So the
+agent cannot afford to wait for the disk or for a CPU.
 """
 
 from __future__ import annotations
@@ -61,8 +61,8 @@ def normal_priority() -> Iterator[None]:
 class RealtimeBudget:
     """Suspends the real-time priority while the real-time threads together use more than half of a processor.
 
-    Tenants control how much work the agent has: they change pods, start processes and cause kills. Without a budget,
-    tenants could make the agent take a whole processor away from the pods and the kubelet.
+    Tenants control how much work the agent has: they change pods, start processes and cause kills. Without this limit
+    on CPU use, tenants could make the agent take a whole processor away from the pods and the kubelet.
 
     :param window: the seconds over which the processor use is averaged
     """
@@ -106,8 +106,8 @@ def _processor_seconds() -> dict[int, float]:
     """Return {thread ID: processor time} for the threads that `RealtimeBudget` limits, except the calling thread.
 
     These are the threads with the policy SCHED_RR or SCHED_BATCH. `RealtimeBudget` switches threads to SCHED_BATCH
-    while their real-time priority is suspended. That policy distinguishes them from threads that never had a real-time
-    priority.
+    while their real-time priority is suspended. SCHED_BATCH is used so that the suspended threads can be distinguished
+    from threads that never had a real-time priority.
     """
     found = {}
     for thread in map(int, os.listdir("/proc/self/task")):

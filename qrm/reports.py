@@ -34,7 +34,7 @@ class KillKind(NamedTuple):
     of a cgroup with several pods, or "unknown".
     """
     in_order: bool
-    """False if a less important pod was still running. That pod should have been killed instead."""
+    """False if a less important pod was still running, and should have been killed instead."""
 
 
 class Reports:
@@ -85,8 +85,8 @@ class Reports:
             victim = judge(kill, running).victim
             if self._is_repeat(kill, victim):
                 continue
-            # Leave out the containers that earlier kills in this batch have hit, because they were no longer running.
-            # Keep the victim's own container, because several kills may hit the same container.
+            # Leave out the containers that earlier entries of `kills` have hit, because those containers were no longer
+            # running at the time of this kill. Keep the container that this kill hit, even if it was hit before.
             verdict = judge(kill, [container for container in running if container == victim or container not in ended])
             if verdict.victim is None:
                 _log.info("%s", verdict.text)
@@ -105,7 +105,7 @@ class Reports:
     def _is_repeat(self, kill: Kill, victim: Container | None) -> bool:
         with self._lock:
             reported = list(self._reported)
-        # The killed container might no longer be running, so also look for it among the containers already reported.
+        # The killed container might no longer be running, so also look for it among the victims of earlier kills.
         victim = victim or judge(kill, [container for _, container in reported]).victim
         return victim is not None and any(
             container.cgroup == victim.cgroup and (container.oom_group or pid == kill.pid)

@@ -1,8 +1,8 @@
 """`TrimmedPods`: a source of pods that keeps only the fields that the agent reads.
 
 A pod object can be as large as 1.5 MB, and anyone who can create a pod can bind it to any node. If the agent cached
-whole pods, a tenant could push the agent over its memory limit. An informer's transform function would not prevent
-this, because it runs only after the whole list has arrived.
+whole pods, a tenant could push the agent over its memory limit. Trimming the pods in an informer's transform function
+would be too late, because that function runs only after the whole list of pods has arrived.
 """
 
 from __future__ import annotations

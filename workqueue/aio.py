@@ -1,8 +1,8 @@
 """`AsyncWorkQueue`: the work queue for asyncio. Its rules are in `workqueue.core`.
 
 The queue needs no background task for delayed items. Instead, one of the tasks that wait in `get` sets its timeout so
-that it wakes up when the next delayed item is due. `_timer_at` stores that due time. When the task leaves `get`, it
-wakes another waiting task, which then sets its own timeout for the next delayed item.
+that it wakes up when the next delayed item is due. The attribute `_timer_at` stores that due time. When this task
+leaves `get`, it wakes another waiting task, which then sets its own timeout for the next delayed item.
 
 The queue never hands an item directly to a waiting task. It only wakes the task, which takes an item itself once it
 runs. So if a task is cancelled after it was woken but before it runs, no item is lost. The cancelled task only has to
@@ -53,7 +53,7 @@ class _Sleeper:
         return True
 
     def is_collected(self) -> bool:
-        """Return whether the garbage collector is ending the task. This is the case if its event loop has stopped.
+        """Return whether the task is ending because it is being garbage collected after its event loop has stopped.
 
         The task calls this method just before it ends. If the result is True, the task must not acquire the queue's
         lock, because the garbage collector might be running in a thread that already holds that lock.
@@ -74,7 +74,7 @@ class AsyncWorkQueue(QueueShell[T]):
 
     A queue can be created without an event loop, and can be shared by tasks of several loops in different threads.
     Cancel waiting tasks before you close their loop, as `asyncio.run` does. Otherwise, the tasks of other loops might
-    not be woken when a delayed item is due. The item would still stay in the queue.
+    not be woken when a delayed item is due. Such an item is not lost, but stays in the queue.
 
     :param name: the name of the queue, used in error messages and as the label of the metrics
     :param rate_limiter: computes the delays of `add_rate_limited`. By default, the delay of an item doubles with each

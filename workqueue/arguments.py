@@ -9,7 +9,7 @@ Hot paths such as `WorkQueue.add` are not checked.
 When a function is first called, each of its annotations is converted to a `Rule`. The rules are stricter than a type
 checker in cases where Python would hide a mistake. A bool is not accepted as a number, and a string or a dict is not
 accepted as a list. A callback may be an async function or a generator function only if the parameter's annotation
-allows that. The rules do not check whether a value is in range. Each function does that itself.
+allows that. The rules do not check whether a value is in range, so each decorated function checks its own ranges.
 
 All packages of pysedna use this module. It is part of `workqueue` because the other packages import `workqueue` anyway.
 """
@@ -116,8 +116,8 @@ checked = Checker(reprlib.repr)
 def not_coroutine(result: T, argument: str) -> T:
     """Return the result of a callback. Raises TypeError if the result is a coroutine, which nobody would await.
 
-    `checked` rejects an ``async def`` callback, but it cannot detect a lambda or a decorator that calls an async
-    function. This function covers those cases.
+    The decorator `checked` rejects an ``async def`` callback, but cannot detect a lambda or a wrapper that calls an
+    async function. Checking the callback's result with this function detects those callbacks too.
     """
     if isinstance(result, CoroutineType):
         result.close()
@@ -162,7 +162,7 @@ class Parameters:
                 if not rule.accepts(value):
                     return name, value, rule
         for name, value in kwargs.items():
-            # Python accepts any keyword for **options, so unknown keywords have to be rejected here.
+            # A function with a `**options` parameter accepts any keyword, so Python would not reject an unknown one.
             if self._has_options and name not in self.by_keyword:
                 known = ", ".join(keyword for keyword in self.by_keyword if keyword not in ("self", "cls"))
                 raise TypeError(f"{self._name}() got an unexpected keyword argument {name!r}; it takes {known}")
@@ -267,7 +267,7 @@ def _callback(parameters: Any, result: Any) -> Rule:
 def _is_factory(function: Any, result: Any) -> bool:
     """Return whether `function` is a factory of callbacks that the user passed by mistake instead of a callback.
 
-    An example is ``predicates=[field_changed]``, where the user forgot to call `field_changed`.
+    An example is ``predicates=[field_changed]``, where the user forgot to call the factory `field_changed`.
     """
     if isinstance(function, type):
         return result in (None, NoneType)  # calling the class would only create an instance that nobody uses

@@ -16,9 +16,9 @@ Items with a higher priority are returned first. *Ageing* keeps low-priority ite
 
 Each queued item is represented by an *entry*. Ready entries are kept in the order in which they became ready. As long
 as all ready entries have the same priority, `get` returns them in that order. When a second priority appears, the
-entries are also grouped by priority, and each group is called a *priority class*. The classes are dropped when the last
-ready entry has left. So a queue that uses no priorities spends no time on priority classes, and creating the classes
-takes at most one step per entry.
+entries are also grouped by priority, and each group is called a *priority class*. The priority classes are dropped when
+no ready entry is left. A queue that uses no priorities therefore spends no time on priority classes. Grouping the ready
+entries into classes takes at most one step per entry.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ __all__ = ["AGEING_INTERVAL", "QueueEntry", "QueueState", "Statistics", "require
 T = TypeVar("T")
 
 AGEING_INTERVAL = 8
-"""At most once in this many calls, `get` ignores the priorities and returns the oldest ready item."""
+"""`get` may ignore priorities and return the oldest ready item, but only once per `AGEING_INTERVAL` calls."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,7 +144,7 @@ class QueueState(Generic[T]):
         self._order = 0
         self.shutting_down = False
         self._adds = self._retries = self._gets = self._aged = self._cancelled = self._dropped = 0
-        self._gets_when_aged = 0  # the value of `_gets` just after `get` last chose an item by age, not by priority
+        self._gets_when_aged = 0  # how many items had been returned when `get` last chose by age instead of priority
 
     # -- adding ------------------------------------------------------------------------------------------------------
 
@@ -367,7 +367,7 @@ class QueueState(Generic[T]):
             entry = self._choose(now) if self._classes else ready.popitem(False)[1]
             entry.started_at = now
             processing[entry.item] = entry
-            self._gets += 1  # counted per entry, because `_choose` uses the count to decide when to choose by age
+            self._gets += 1  # `_choose` reads this count to decide when the oldest entry may bypass the priority order
             entries.append(entry)
         return entries
 
@@ -397,7 +397,7 @@ class QueueState(Generic[T]):
         if oldest is next(iter(self._classes[self._priorities[-1]].values())):
             return None  # the oldest entry is also first by priority, so the normal order returns it anyway
         self._aged += 1
-        self._gets_when_aged = self._gets + 1  # the caller has not counted the current `get` yet
+        self._gets_when_aged = self._gets + 1  # add 1, because `_gets` does not include the current `get` yet
         del self._ready[oldest.item]
         self._leave_class(oldest)
         return oldest
@@ -422,7 +422,7 @@ class QueueState(Generic[T]):
     def cancel(self, item: T, now: float) -> bool:
         """Remove `item` if it is ready, delayed, or queued to run again after `done`. Return True if it was removed."""
         if self._heap:
-            self._promote(now)  # handle due items first, so that an item that is already due is still counted in `adds`
+            self._promote(now)  # handle due items first, so that `Statistics.adds` counts them even if cancelled
         if (entry := self._ready.pop(item, None)) is not None:
             if self._classes:
                 self._leave_class(entry)
@@ -449,7 +449,7 @@ class QueueState(Generic[T]):
         return not self._ready and not self._processing
 
     def ready_count(self) -> int:
-        """Return the number of ready items. The count reflects the time that was last passed as `now`."""
+        """Return how many items were ready at the latest time that was passed to any method as `now`."""
         return len(self._ready)
 
     def contains(self, item: T) -> bool:

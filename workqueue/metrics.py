@@ -1,8 +1,8 @@
 """Prometheus metrics of work queues, under the names that client-go uses.
 
-Durations are the only values that a queue reports as it works. The counters and gauges are read from the queue's
-`statistics()` at each scrape, so they cost nothing between scrapes. `prometheus_client` is imported only when a
-`PrometheusQueueMetrics` is created.
+While a queue works, it reports only how long each item was queued and processed. The counters and gauges are read from
+the queue's `statistics()` at each scrape, so they cost nothing between scrapes. `prometheus_client` is imported only
+when a `PrometheusQueueMetrics` is created.
 """
 
 from __future__ import annotations
@@ -96,7 +96,7 @@ class PrometheusQueueMetrics:
             buckets=_BUCKETS,
             registry=None,
         )
-        # This object collects all seven metrics, so that they are registered and unregistered together.
+        # Register this object as the one collector of all work queue metrics, so that they can be unregistered at once.
         self.registry.register(self)
 
     def queue(self, name: str, statistics: Callable[[], Statistics]) -> QueueMetrics:

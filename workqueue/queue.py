@@ -1,8 +1,8 @@
 """`WorkQueue`: the work queue for threads. Its rules are in `workqueue.core`.
 
 The queue needs no background thread for delayed items. Instead, one of the threads that wait in `get` sets its timeout
-so that it wakes up when the next delayed item is due. `_timer_at` stores that due time. When the thread leaves `get`,
-it wakes another waiting thread, which then sets its own timeout for the next delayed item.
+so that it wakes up when the next delayed item is due. The attribute `_timer_at` stores that due time. When this thread
+leaves `get`, it wakes another waiting thread, which then sets its own timeout for the next delayed item.
 """
 
 from __future__ import annotations
@@ -140,10 +140,10 @@ class WorkQueue(QueueShell[T]):
         try:
             self._clock.wait(self._available, None if until == math.inf else until - now)
         finally:
-            # A thread can also be woken by its timeout or by the clock, so we cannot tell whether this thread was
-            # notified. We therefore count whichever thread runs first as a notified thread. A wrong guess does no harm:
-            # at least `_woken` other threads are still about to run, and each of them wakes another thread if more
-            # items are ready.
+            # `_woken` counts the threads that were notified but have not run yet. A wait can also end through its
+            # timeout or through the clock, so we cannot tell whether this thread was notified. We therefore assume that
+            # it was, as long as `_woken` is above 0. A wrong guess does no harm: the threads that really were notified
+            # are still about to run, and each of them wakes another thread if more items are ready.
             if self._woken:
                 self._woken -= 1
             else:

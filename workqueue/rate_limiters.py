@@ -6,7 +6,7 @@ limiters in this module are thread-safe.
 
 To bound its memory, a limiter that counts failures per item forgets *idle* items. An item is idle if the time since its
 last failure exceeds twice the limiter's longest delay. However, the limiter keeps an idle item that is still queued or
-being processed. The limiter asks the `WorkQueue` about such items through the `UsageAware` protocol.
+being processed. The limiter finds out which items a `WorkQueue` still uses through the `UsageAware` protocol.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ class UsageAware(Protocol):
         """Register `in_use`. The limiter must call this function before it drops an item's old failure count.
 
         Each queue that uses the limiter calls this method once. `in_use` is a bound method of the queue, so keep only a
-        weak reference to it. Otherwise the queue lives as long as the limiter.
+        weak reference to `in_use`. A strong reference would keep the queue alive as long as the limiter exists.
 
         :param in_use: returns True while an item is queued or in process
         """
@@ -182,7 +182,7 @@ class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):
 
     Follows client-go's `workqueue.TypedItemFastSlowRateLimiter`.
 
-    :param fast_delay: seconds before each of the first retries
+    :param fast_delay: seconds before each of the first `max_fast_attempts` retries
     :param slow_delay: seconds before each later retry
     :param max_fast_attempts: how many retries use `fast_delay`
     :param clock: measures the time since an item last failed, so that old failure counts can be dropped

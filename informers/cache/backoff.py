@@ -4,8 +4,9 @@ The upper limit of the wait doubles with each failure, up to `cap`. Each wait is
 limit and the limit, so that the clients of a recovering server do not all retry at the same moment. The defaults are
 the same as in client-go's reflector: start at 0.8 s, double up to 30 s, and reset after two minutes without failures.
 
-There are two differences from client-go. First, the jitter never makes a wait exceed the cap. Second, the backoff is
-also reset when requests have succeeded for longer than the last wait, so that the next outage starts with short waits.
+There are two differences from client-go. First, the jitter never makes a wait exceed `cap`. Second, the backoff is also
+reset when requests have kept succeeding for a period that is longer than the most recent wait. The next outage then
+starts with short waits.
 """
 
 from __future__ import annotations
@@ -56,7 +57,8 @@ class Backoff:
     def next(self, now: float, *, cap: float | None = None) -> float:
         """Count a failure at the time `now`, and return the number of seconds to wait.
 
-        If `cap` is lower than the configured cap, it replaces the configured cap for this wait.
+        The argument `cap` lowers the upper limit of this one wait, in seconds. It has no effect if it is higher than
+        `BackoffConfig.cap`.
         """
         config = self._config
         if self._last is not None and now - self._last > config.reset_after:
@@ -69,10 +71,11 @@ class Backoff:
         return self._last_wait
 
     def record_success(self, seconds: float) -> None:
-        """Record that requests succeeded for `seconds`, and reset the backoff if that is longer than the last wait.
+        """Record that requests have kept succeeding for `seconds`, which may reset the backoff.
 
-        A shorter period of success does not reset the backoff. This matters if every connection succeeds at first but
-        fails after a few seconds: the waits then keep growing until a wait exceeds the lifetime of a connection.
+        The backoff is reset only if `seconds` is longer than the most recent wait that `next` returned. This matters if
+        every connection succeeds at first but fails after a few seconds. The waits then keep growing until a wait
+        exceeds the lifetime of a connection.
         """
         if seconds > self._last_wait:
             self._step = 0

@@ -1,9 +1,11 @@
 """`DeltaFIFO`: the queue between reflectors and the cache, with the pending changes of each object.
 
-Reflectors add changes (*deltas*) and one thread removes them. Both sides work in batches, under the same lock. The
-queue has one entry per object key, and each entry holds the deltas of its object in order. So the queue never holds
-more keys than the cache and the server have together. `replace` atomically queues the deltas that make the cache match
-a list. It first queues a deletion (a *tombstone*) for each object that is missing from the list.
+Reflectors add changes (*deltas*) and one thread removes them. Both sides work in batches, and hold the queue's lock
+while they do. The queue has one entry per object key, and each entry holds the deltas of its object in order. So the
+queue never holds more keys than the cache and the server have together.
+
+The method `replace` takes a complete list of objects, and atomically queues the deltas that make the cache match that
+list. The method first queues a deletion (a *tombstone*) for each object that is missing from the list.
 """
 
 from __future__ import annotations
@@ -121,7 +123,8 @@ class DeltaFIFO:
         self._queue: deque[ObjectKey] = deque()
         self._unlisted: set[str] = set(namespaces) or {""}
         self._by_namespace = bool(namespaces)
-        self._initial = 0  # the number of keys to pop before all objects of the first `replace` have been processed
+        # How many keys must still be popped until all objects of the first `replace` call have been processed.
+        self._initial = 0
         self._processing = False
         self._interrupted = False
         self._closed = False
@@ -145,7 +148,9 @@ class DeltaFIFO:
         self.extend([Delta(DeltaType.UPDATED, as_object(obj))])
 
     def delete(self, obj: ObjectLike | Tombstone) -> None:
-        """Queue the deletion of an object. The call is ignored if the key is neither queued nor in the `known` store.
+        """Queue the deletion of an object.
+
+        The call is ignored if the object is neither in the queue nor in the store that the queue's consumer updates.
 
         :param obj: the final state of the object, or a `Tombstone` if the final state is unknown
         """
@@ -209,7 +214,7 @@ class DeltaFIFO:
             self._condition.notify_all()
 
     def resync(self) -> None:
-        """Queue a SYNC delta for every object in the `known` store that has no pending changes."""
+        """Queue a SYNC delta for every object that is in the consumer's store and has no pending changes."""
         if self._known is None:
             return
         with self._condition:
@@ -271,8 +276,8 @@ class DeltaFIFO:
         with self._condition:
             self._wait(timeout)
             is_initial = not self.has_synced()
-            # End the batch at the last object of the first list. Otherwise, changes that arrived after that list would
-            # also be passed to `process` with `is_initial` set.
+            # The objects of the first `replace` call are the initial objects. End the batch after the last of them.
+            # Otherwise, later changes in the same batch would also be passed to `process` with `is_initial` set.
             batch = self._take(min(limit, self._initial) if self._initial else limit)
             self._processing = True
             try:
@@ -283,7 +288,7 @@ class DeltaFIFO:
             return len(batch)
 
     def has_synced(self) -> bool:
-        """Return whether the objects of the first list (see `replace`) have all been popped and processed."""
+        """Return whether all objects that the first `replace` call queued have been popped and processed."""
         with self._condition:
             return not self._unlisted and not self._initial
 
@@ -385,7 +390,8 @@ class DeltaFIFO:
         return self._known.get(key) if self._known is not None else None
 
     def _wait(self, timeout: float | None) -> None:
-        # The `process` callback runs with the lock held. So if `_processing` is set here, that callback called `pop`.
+        # `pop` holds the lock while it runs its `process` callback, so no other thread can get here during that time.
+        # If `_processing` is set, the callback itself must therefore have called `pop` again.
         if self._processing:
             raise RuntimeError("process must not pop from its own queue")
         deadline = None if timeout is None else self._clock.now() + timeout
@@ -409,8 +415,9 @@ class DeltaFIFO:
 def _shorten(deltas: list[Delta]) -> None:
     """Shorten an overlong list of deltas for one key by dropping the changes that the last delta supersedes.
 
-    If an object was both created and deleted while its deltas were queued, shortening leaves only its deletion. If that
-    deletion directly follows the deletion of an earlier object with the same key, it is redundant and is dropped too.
+    If an object was both created and deleted while its deltas were queued, shortening leaves only its deletion. The
+    preceding delta may also be a deletion, of an earlier object with the same key. In that case, the second deletion is
+    redundant and is dropped too.
     """
     last = deltas[-1]
     if not isinstance(last.object, Object) or not last.object.uid or last.type not in (*_CHANGES, _DELETED):

@@ -183,7 +183,8 @@ class SharedInformerFactory:
                 raise InformerStopped(f"cannot create an informer for {kind}: the factory was stopped")
             informer = self._make(key, transform, indexers)
             self._informers[key] = informer
-            # After a call of `catch_up` or `confirm`, all caches must be up to date, including the new informer's.
+            # Once the factory's `catch_up` or `confirm` method has been called, all caches must be up to date. That
+            # includes the cache of an informer that is created afterwards.
             if self._must_be_current:
                 informer.catch_up()
             if self._started:
@@ -234,7 +235,8 @@ class SharedInformerFactory:
         """Check that the caches of all informers are up to date. Return True if every check succeeded.
 
         This method blocks while it calls `SharedInformer.confirm` on each informer. If that call returns False, the
-        factory calls `SharedInformer.catch_up` on the informer. Informers that are created later also get a `catch_up`.
+        factory calls `SharedInformer.catch_up` on the informer. From now on, the factory also calls
+        `SharedInformer.catch_up` on every new informer that it creates.
 
         :raises InformerStopped: the factory was stopped
         """

@@ -27,7 +27,7 @@ from informers.redaction import describe_exception, redact
 class FailureKind(Enum):
     """Kinds of failure that a reflector handles differently."""
 
-    EXPIRED = "expired"  # the version or continue token is too old or invalid
+    EXPIRED = "expired"  # the resourceVersion or continue token is too old or invalid
     TOO_LARGE = "too large"  # the version is newer than this server's data
     THROTTLED = "throttled"  # 429
     UNAVAILABLE = "unavailable"  # 503 and other responses of a server that is not ready

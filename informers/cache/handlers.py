@@ -33,8 +33,8 @@ Without a limit, two handlers that wait for each other would deadlock.
 """
 
 # The maximum number of events that a handler thread takes from its queue at once. Events can be merged only while they
-# are in the queue. So if the handler has a low `max_pending`, which asks for early merging, the thread takes fewer
-# events.
+# are in the queue. A handler can ask for early merging by setting a low queue limit (`max_pending`). The thread of such
+# a handler takes fewer events at once, so that more events stay in the queue.
 _CHUNK = 64
 
 
@@ -78,8 +78,9 @@ class EventHandler:
             if before:
                 return Event(EventType.DELETE, event.old, None, event.reason, False, event.old)
             return Event(EventType.ADD, None, event.new, event.reason) if after else None
-        # For a deletion, apply the filter to `held`, the last state that the handler saw. The object's final state
-        # might give a different result, and the handler would then miss the deletion of an object that it knows.
+        # For a deletion, apply the filter to `event.held`, the last state of the object that the handler saw. The final
+        # state that the server sent with the deletion might no longer match the filter. Filtering on the final state
+        # would then hide the deletion from a handler that has seen the object.
         shown = event.held if event.held is not None else event.object
         return event if self._accepts(shown) else None
 
@@ -208,7 +209,7 @@ class Delivery:
         self.name = name
         self.resync = resync
         self.next_resync: float | None = None
-        """When the next resync is due. Only the informer uses this attribute, while it holds its own lock."""
+        """When the next resync is due. Only the informer uses this attribute, and only under the informer's lock."""
         self._handler = handler
         self._clock = clock
         self._condition = threading.Condition()
@@ -223,7 +224,7 @@ class Delivery:
         self._failed = 0
         self._last_error = ""
 
-    # ---- for the registration
+    # ---- methods that the handler's `Registration` calls
 
     def has_synced(self) -> bool:
         """Return whether the informer has synced and this handler has processed all initial events."""
@@ -255,7 +256,7 @@ class Delivery:
                 last_error=self._last_error,
             )
 
-    # ---- for the informer
+    # ---- methods that the informer calls
 
     def offer(self, batch: Batch) -> None:
         """Queue a batch of events. Never blocks on the handler.
@@ -270,7 +271,7 @@ class Delivery:
                 self._condition.notify_all()
 
     def mark_gap(self) -> None:
-        """Record that the handler may have missed changes, so that its `on_gap` function is called."""
+        """Record that the handler may have missed changes, so that the handler's `on_gap` callback is called."""
         with self._condition:
             self._has_gap = True
             self._condition.notify_all()
@@ -333,7 +334,7 @@ class Delivery:
         thread.join(timeout)
         return not thread.is_alive()
 
-    # ---- the thread
+    # ---- the thread that delivers events
 
     def _run(self, *, block: bool = True) -> None:
         while True:

@@ -29,7 +29,8 @@ NAMESPACE_INDEX = "namespace"
 IndexFunction = Callable[[Object], Iterable[str]]
 IndexErrorHook = Callable[[str, ObjectKey, BaseException], None]
 Change = tuple[ObjectKey, Object | None]
-# These aliases are needed because inside `Indexer` and `Lister` the name `list` refers to a method.
+# The type aliases below are needed because the classes `Indexer` and `Lister` have a method named `list`, which hides
+# the built-in `list` in their annotations.
 Objects = list[Object]
 Keys = list[ObjectKey]
 Strings = list[str]
@@ -78,7 +79,8 @@ class _Index:
     def known_values(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
         """Return, for each change, the index values that are known without calling the index function.
 
-        A removed object has no values. The item is None if the index function must be called.
+        A change that removes an object has no index values, so its entry in the result is an empty tuple. The entry is
+        None if the index function must be called.
         """
         return [() if obj is None else None for _, obj in changes]
 
@@ -109,7 +111,8 @@ class _Index:
 class _NamespaceIndex(_Index):
     """An optimized index for `namespace_index`.
 
-    The namespace is part of the key and never changes, so this index does not store the values of each object.
+    An object's namespace is part of its key and never changes. So unlike `_Index`, this class does not need to
+    remember the index values of each object.
     """
 
     __slots__ = ()
@@ -224,7 +227,8 @@ class Indexer:
     def disown(self, message: str) -> None:
         """Make all further reads raise `InformerInherited`. Called in a forked child process.
 
-        In the child, the store is no longer updated, and the fork may have happened in the middle of an update.
+        In the child process, nothing updates the store any more. The store might also be inconsistent, because the fork
+        may have happened in the middle of an update.
 
         :param message: the message of the `InformerInherited` error
         """

@@ -140,8 +140,8 @@ class Lister(Generic[ModelT]):
     def _find(self, key: ObjectKey) -> Object | None:
         self._before_read(key.namespace)
         obj = self._indexer.get(key)
-        # A key never matches if it has a namespace although the kind is cluster-scoped, or lacks one although the kind
-        # is namespaced. Raise an error for such a key, because a controller would take None to mean "deleted".
+        # The key of a namespaced object must have a namespace, and the key of a cluster-scoped object must not. A key
+        # that breaks this rule never matches. Raise an error for it, because a controller would take None as "deleted".
         if obj is None and (namespaced := self._is_namespaced()) is not None:
             check_scope(key, "the object", namespaced=namespaced)
         return obj

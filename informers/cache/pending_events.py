@@ -52,8 +52,8 @@ def merge(first: Event, then: Event) -> Event | None:
 class Batch:
     """A list of events that an informer passes to the queues of all its handlers.
 
-    When a handler's queue is full, the queue uses `identities` and `of_first_list` to merge the events of each object.
-    Both properties are cached here, so that they are computed only once for all queues.
+    When a handler's queue is full, the queue merges the events of each object. To do so, it reads the properties
+    `identities` and `of_first_list` of the batch. The batch caches both, so that they are computed once for all queues.
     """
 
     __slots__ = ("_first", "_identities", "events")
@@ -106,7 +106,8 @@ class Pending:
             return
         row = self._row
         self._only_first = (self._only_first or not row) and batch.of_first_list
-        # The initial list has only one event per object, so merging cannot shorten it. Let that list exceed `limit`.
+        # An informer's initial list has only one event per object, so merging cannot reduce the number of its events.
+        # The queue may therefore exceed its size limit as long as it holds only events of the initial list.
         if self._only_first or self._limit is None or len(row) + len(batch.events) <= self._limit:
             row.extend(batch.events)
             return

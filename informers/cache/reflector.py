@@ -40,7 +40,8 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 _INITIAL_EVENTS_END = "k8s.io/initial-events-end"
-# `catch_up` waits this many seconds for a new watch to deliver the missing changes. After that, it lists all objects.
+# How many seconds `Reflector.catch_up` gives a new watch to deliver the changes that the reflector has missed. After
+# that time, the reflector lists all objects again.
 _REPLAY_SECONDS = 0.25
 
 
@@ -52,8 +53,8 @@ class Reflector:
     :param resync: seconds between calls of ``sink.resync()``, with 10% jitter; 0 for never
     :param reflector_config: page size, watch timeouts and backoff
     :param clock: the clock for resync periods and waits; for tests
-    :param request_timeout: seconds allowed for opening a watch, or for fetching one page of a list. A page may take
-        longer as long as it makes progress.
+    :param request_timeout: seconds allowed for opening a watch, or for fetching one page of a list. Fetching a page may
+        take longer, provided that the download keeps making progress.
     :param random: returns numbers from [0, 1) for jitter; for tests
     :param name: the name of the reflector in messages and thread names
     :param on_change: called after each failure, list and bookmark, on the thread that sends the requests. At that
@@ -164,8 +165,8 @@ class Reflector:
         """Bring the sink up to date with the source. Does not block.
 
         The watch or request in progress is aborted, because its connection might be dead without having been closed.
-        Once the sink is up to date, `listed_as_of` returns a time after this call. This method has no effect on a
-        reflector that is driven by `step`.
+        Once the sink is up to date, the property `listed_as_of` is later than the time at which `catch_up` was called.
+        This method has no effect on a reflector that is run by calling `step` instead of `start`.
         """
         with self._condition:
             if self._stopped:
@@ -243,10 +244,10 @@ class Reflector:
 
     @property
     def listed_as_of(self) -> float:
-        """The `time.monotonic` time at which the reflector requested the last consistent list that the sink reflects.
+        """The `time.monotonic` time at which the reflector requested its most recent consistent list.
 
-        A consistent list is requested without a resourceVersion, and returns the server's latest state. The value is
-        -inf before the first such list.
+        A consistent list is requested without a resourceVersion, and returns the server's latest state. A list counts
+        only once the sink reflects its contents. The value is -inf before the first such list.
         """
         return self._listed_as_of
 
@@ -302,7 +303,8 @@ class Reflector:
                 _log.exception("%s: internal error in the reflector", self.name)
                 self._core.on_sink_error(self._clock.now(), error)
             if self._may_stream and not self._core.watch_list:
-                # The server failed to stream a list through a watch. Tell the resource's other reflectors not to try.
+                # The server failed to stream a list through a watch (WatchList). Record the failure, so that other
+                # reflectors of the same resource do not try streaming.
                 self._watch_list_support.work = False
             failure = self.failure
             if failure is None:
@@ -357,9 +359,9 @@ class Reflector:
     def _confirm(self) -> str | None:
         """Try to confirm that the sink is up to date by comparing object versions, which is cheaper than a full list.
 
-        If the versions differ and a full list would need more than one page, this method opens a watch for a moment, so
-        that the watch can deliver the missing changes. Returns the source's current resourceVersion if the sink is up
-        to date, and otherwise None.
+        If the object versions in the sink differ from those in the source, the sink has missed changes. If a full list
+        would then need more than one page, this method briefly opens a watch to receive the missed changes. Returns the
+        source's current resourceVersion if the sink is up to date, and otherwise None.
 
         Simply waiting until the watch reaches the source's current resourceVersion would not work. If the watched
         objects do not change, the watch receives no events and never reaches that version.
@@ -503,7 +505,7 @@ class Reflector:
     def _events(
         self, events: Sequence[WatchEvent], stream: WatchStream, extend: Callable[[Sequence[Delta]], None]
     ) -> bool:
-        """Handle the events as `_event` does, but pass consecutive changes to the sink in one batch where possible."""
+        """Handle several watch events, and pass consecutive changes to the sink in one batch where possible."""
         for part in runs(events, lambda: self._core.is_plain):
             if isinstance(part, WatchEvent):
                 if not self._event(part, stream):
@@ -556,12 +558,13 @@ class Reflector:
         return overdue
 
     def _event(self, event: WatchEvent, stream: WatchStream) -> bool:
-        """Handle one event as `ReflectorCore` decides. Return False if the stream is no longer usable."""
+        """Handle one watch event in the way that `ReflectorCore` chooses. Return False if the watch is now unusable."""
         obj, kind = event.object, event.type
         now = self._clock.now()
         ends = kind == "BOOKMARK" and obj.annotations.get(_INITIAL_EVENTS_END) == "true"
         verdict = self._core.on_event(now, kind, obj.resource_version, initial_events_end=ends)
-        # After a bookmark, the watch may get a shorter idle timeout. Wake up the thread that enforces that timeout.
+        # After a bookmark, the watch may get a shorter idle timeout. Wake up the thread that closes idle watches, so
+        # that the thread sees the new timeout.
         if kind == "BOOKMARK":
             with self._condition:
                 self._condition.notify_all()

@@ -37,7 +37,8 @@ class ReflectorConfig:
     holding a whole page in memory, which matters if objects are very large. However, it doubles the CPU time of both
     client and server.
 
-    `backoff` sets the waits between retries. It does not apply while the server refuses connections.
+    `backoff` sets the waits between retries. While the server refuses connections, the reflector does not back off, but
+    retries about once a second.
 
     :raises ValueError: `page_size` is negative
     """
@@ -51,7 +52,7 @@ class ReflectorConfig:
     _watch_timeout: tuple[float, float] = (300.0, 600.0)  # each watch requests a random timeout from this range
     _watch_grace: float = 30.0  # how long a watch may outlast its requested timeout before the reflector closes it
     # A watch that has received a bookmark has an idle timeout: the reflector closes the watch if no event arrives in
-    # time. The timeout is this value or three times the longest pause between events so far, whichever is longer.
+    # time. The timeout is three times the longest pause between events so far, but at least `_min_silence` seconds.
     _min_silence: float = 180.0
     _initial_silence: float = 30.0  # the longest pause between two objects of a list that is streamed through a watch
     _initial_total: float = 300.0  # the longest total duration of a list that is streamed through a watch
@@ -146,7 +147,9 @@ class ReflectorCore:
         # The resourceVersion of the list's first page. The watch starts from this version, so that it also delivers the
         # changes that were made while the later pages were fetched.
         self._first_page = ""
-        self._unavailable = False  # the server cannot serve the last version: list without a resourceVersion
+        # True if the server cannot serve the last resourceVersion that the reflector saw. The next list is then
+        # requested without a resourceVersion.
+        self._unavailable = False
         self._unpaged = False  # a continue token expired or was repeated: request the list without paging
         self._list_once = False  # streaming the list through a watch failed: use a normal list for the next attempt
         self._missing = False  # the server reported that the kind does not exist, and no list has succeeded since
@@ -164,7 +167,8 @@ class ReflectorCore:
         self._opened_version = ""
         self._short_watches = 0
         self._last_activity = 0.0
-        self._current_at: float | None = None  # during a relist, this keeps the previous value of `current_at`
+        # When the reflector's objects were last known to be up to date, saved at the moment when a relist begins.
+        self._current_at: float | None = None
         self._last_initial = 0.0
         self._longest_gap = 0.0
         self._bookmarked = False
@@ -196,8 +200,9 @@ class ReflectorCore:
         else:
             self.phase = Phase.LISTING
             version = self._snapshot_version()
-            # Request pages only if the list has no resourceVersion. The server can answer any other list from its
-            # cache. For such a list, the server would either ignore the page size or stop using the cache.
+            # Request pages only if the list request has no resourceVersion. The API server can answer a request with a
+            # resourceVersion from its watch cache. If such a request had a page size, the server would either ignore
+            # the page size or bypass the watch cache.
             paged = version == _CONSISTENT and self._config.page_size > 0 and not self._unpaged
             self._requested = RequestList(
                 resource_version=version if self._continue is None else "",
@@ -278,9 +283,9 @@ class ReflectorCore:
     def may_resume(self, now: float, latest: str) -> bool:
         """Report the server's current resourceVersion, and return whether the watch can be resumed.
 
-        If the server's version is older than `version`, as after a restore from a backup, the result is False and the
-        next step is a list. The watch itself would not reveal the problem: an API server accepts a version that it has
-        not reached yet, and sends no events until it reaches that version.
+        After a restore from a backup, the server's resourceVersion may be older than the last one that the reflector
+        saw. In that case, the result is False and the next step is a list. The watch itself would not reveal the
+        problem: an API server accepts a version that it has not reached yet, and sends no events until it gets there.
         """
         if not is_older(latest, self.version):
             return True
@@ -334,10 +339,10 @@ class ReflectorCore:
 
     @property
     def is_plain(self) -> bool:
-        """Whether changes can be reported in batches with `on_changes`.
+        """Whether several watch events may be reported together, in one call of `on_changes`.
 
-        A watch that starts from version "" or "0" first reports the existing objects as synthetic ADDED events. The
-        value is False while such events might still arrive.
+        A watch that starts from version "" or "0" first reports the existing objects as synthetic ADDED events. This
+        property is False while such events might still arrive.
         """
         return not self._synthetic
 
@@ -391,7 +396,7 @@ class ReflectorCore:
         return opened + requested.timeout_seconds + config._watch_grace
 
     def on_silence(self, now: float) -> None:
-        """Report that the reflector closed the watch because `deadline` had passed."""
+        """Report that the reflector closed the watch because no event arrived by the time that `deadline` returned."""
         self.opened_at = None
         if self._collecting:
             # The server accepted the request to stream a list, but did not send the bookmark that ends the list.
@@ -451,7 +456,10 @@ class ReflectorCore:
     # ---- catching up
 
     def on_catch_up(self) -> None:
-        """Report that `Reflector.catch_up` aborted the watch or request. This clears the failure and any wait."""
+        """Report that `Reflector.catch_up` aborted the watch or request.
+
+        This method clears the recorded failure, and cancels any wait before a retry.
+        """
         self.opened_at = self._wait_until = self.failure = None
 
     def on_confirmed(self, now: float, version: str) -> None:
@@ -547,8 +555,8 @@ class ReflectorCore:
             self._backoff.record_success(lasted if kind.is_transient else lasted - self._config.backoff.cap)
         if kind is FailureKind.EXPIRED:
             # A 410 is normal after the server has restarted and lost its history, so list again immediately. However,
-            # the server might answer every watch with 410. So back off if the last list was recent and this is not the
-            # first failure.
+            # the server might answer every watch with 410. To avoid listing in a tight loop, wait first if the previous
+            # list was recent and the backoff has already counted a failure.
             self._relist(now, failure, at_once=not self._listed_recently(now) or not self._backoff.failures)
         elif kind is FailureKind.TOO_LARGE:
             self._unavailable = True
@@ -572,10 +580,10 @@ class ReflectorCore:
             self._pause(now, failure)
 
     def _pause(self, now: float, failure: Failure | None, *, cap: float | None = None) -> None:
-        # While a CRD is missing, the server answers 404, and the maximum backoff delay is kept low. After the CRD is
-        # installed, the server answers 503 until the CRD is established. Keep the low maximum for those 503s too. The
-        # 404s have already counted as many failures, so the normal maximum would cause a long wait just before the kind
-        # becomes available.
+        # While a CRD is missing, the server answers 404, and the backoff delay is limited to `_not_found_cap` seconds.
+        # After the CRD is installed, the server answers 503 until the CRD is established. Apply the same low limit to
+        # those 503s. Each 404 has raised the failure count, so with the normal limit, the first 503 would cause a long
+        # wait just before the kind becomes available.
         self._missing |= failure is not None and failure.kind is FailureKind.NOT_FOUND
         if failure is not None and self._missing and failure.kind in (FailureKind.NOT_FOUND, FailureKind.UNAVAILABLE):
             cap = self._config._not_found_cap

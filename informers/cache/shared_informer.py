@@ -2,8 +2,8 @@
 
 Changes flow from the Reflector through the DeltaFIFO and the Indexer to the handlers. The reflector's threads fill the
 queue. The *processing thread* reads the queue in batches, updates the cache, and then passes the events to the thread
-of each handler. When a handler is added later, all cached objects are queued for it first. No batch can be applied in
-the meantime, because both steps take the same lock. So the new handler misses no change.
+of each handler. When a handler is added later, all cached objects are first queued for the new handler. Adding a
+handler and applying a batch both take the informer's lock, so they cannot overlap, and the new handler misses nothing.
 """
 
 from __future__ import annotations
@@ -97,8 +97,8 @@ class SharedInformer:
     :param metrics: exports the status of the informer; for example, an `informers.metrics.PrometheusInformerMetrics`
     :param reflector_config: page size, watch timeouts and backoff
     :param clock: the clock for resync periods and waits; for tests
-    :param request_timeout: seconds allowed for opening a watch, or for fetching one page of a list. A page may take
-        longer as long as it makes progress.
+    :param request_timeout: seconds allowed for opening a watch, or for fetching one page of a list. Fetching a page may
+        take longer, provided that the download keeps making progress.
     :param random: returns numbers from [0, 1) for jitter; for tests
     :raises ValueError: there is no source, or `resync` is negative
     """
@@ -158,13 +158,14 @@ class SharedInformer:
         self._synced_namespaces: set[str | None] = set()
         self._behind: frozenset[str | None] = frozenset()  # the namespaces for which `catch_up` has not completed yet
         self._behind_since = -math.inf
-        # A snapshot of each reflector's `listed_as_of` and of the queue's `overflows`. If any of these values changes,
-        # `_check_gaps` tells the handlers that they may have missed changes, and takes a new snapshot.
+        # A snapshot of when each reflector last listed its objects, and of how often the queue has overflowed. If any
+        # of these values changes, the method `_check_gaps` tells the handlers that they may have missed changes, and
+        # takes a new snapshot.
         self._last_gap: object = ({}, 0)
         self.lister = Lister(self._indexer, self._before_read, self._is_namespaced)
-        # This lock is held while a batch of changes is applied and queued for the handlers, and while a handler is
-        # added. A thread that also needs the lock of `_fifo` must acquire that lock first. This lock is re-entrant,
-        # because index functions run while it is held and may call `status`.
+        # `_lock` is held while a batch of changes is applied and queued for the handlers, and while a handler is added.
+        # A thread that needs both `_lock` and the lock of the delta queue (`_fifo`) must take the queue's lock first.
+        # `_lock` is re-entrant, because index functions run while it is held and may call the `status` method.
         self._lock = threading.RLock()
         self._deliveries: list[Delivery] = []
         self._removed: list[Delivery] = []
@@ -286,7 +287,9 @@ class SharedInformer:
                 delivery.start()
             self._schedule_resync(delivery)
         if delivery.resync:
-            self._fifo.interrupt()  # wake the thread that waits on the queue, so that it schedules this resync too
+            # Wake the thread that waits on the delta queue, so that it takes the new handler's resync time into account
+            # when it decides how long to wait.
+            self._fifo.interrupt()
         return Registration(delivery, self._forget_handler)
 
     def _forget_handler(self, delivery: Delivery) -> None:
@@ -384,7 +387,7 @@ class SharedInformer:
         self._changed.notify()
 
     def catch_up(self) -> None:
-        """Make the cache at least as new as the server is now, even if a watch has gone silent. Does not block.
+        """Make the cache at least as new as the server's current state, even if a watch is silent. Does not block.
 
         Until the cache has caught up, `is_current` returns False and `wait_for_sync` blocks. The informer fetches only
         the metadata of the objects, compares it with the cache, and opens new watches. It lists the full objects again
@@ -464,7 +467,7 @@ class SharedInformer:
         return namespace in self._synced_namespaces
 
     def is_current(self, namespace: str | None = None) -> bool:
-        """Return whether the cache has synced, and is at least as new as the server was at the last `catch_up`.
+        """Return whether the cache has synced, and reflects all changes made before the last call of `catch_up`.
 
         :param namespace: check only this namespace, which is one of the informer's `namespaces`
         """
@@ -532,8 +535,8 @@ class SharedInformer:
             cached = self._indexer.get(key)
             if cached is not None and cached.uid == uid and has_reached(cached.resource_version, version):
                 return True
-            # The reflector has queued every change up to the resourceVersion `sink.version`. Read that version before
-            # checking the queue, so that an empty queue proves that those changes are in the cache.
+            # The reflector has queued every change up to the resourceVersion `sink.version`. If the queue is empty
+            # after that version was read, all of these changes are in the cache. So read the version first.
             passed = sink.version
             return has_reached(passed, version) and not len(self._fifo)
 
@@ -604,8 +607,8 @@ class SharedInformer:
         return sink
 
     def _permanent_failure(self) -> str:
-        # Skip a reflector that has completed its list and has no `catch_up` in progress. Its objects will reach the
-        # cache even if its watch fails.
+        # Skip a reflector that has completed its list and has no `catch_up` in progress. The objects that it has listed
+        # will reach the cache even if the following watch fails.
         failures = [each.failure for name, each in self._reflectors.items() if not each.listed or name in self._behind]
         permanent = [failure for failure in failures if failure is not None and failure.kind.is_permanent]
         handled = FailureKind.SCOPE if self._cluster_source is not None else None
@@ -736,14 +739,14 @@ class SharedInformer:
     def _check_gaps(self) -> None:
         """Tell the handlers that they may have missed changes, if a new list was applied or the queue dropped deltas.
 
-        Also mark `catch_up` as complete for a namespace if the namespace's list was requested after `catch_up` was
-        called.
+        This method also tracks the progress of `catch_up`. A namespace has caught up once the cache holds a list of
+        that namespace that was requested after the call of `catch_up`.
         """
         reflectors = self._reflectors.items()
         listed = {namespace: each.listed_as_of for namespace, each in reflectors if each.listed_as_of > -math.inf}
         gap = listed, self._fifo.overflows
-        # `gap` was read before the queue is checked here. So an empty queue proves that the lists in `gap` have been
-        # applied to the cache.
+        # The time of each reflector's last list was read above, before the queue is checked. If the queue is empty now,
+        # those lists have therefore been applied to the cache.
         if (gap == self._last_gap and not self._behind) or len(self._fifo):
             return
         with self._lock:
@@ -759,8 +762,8 @@ class SharedInformer:
             return
         if not self._fifo.has_synced():
             listed = [namespace for namespace, sink in self._sinks.items() if namespace and sink.listed]
-            # `listed` is computed before the queue is checked. So an empty queue proves that the objects of those
-            # namespaces are in the cache.
+            # The namespaces whose objects have been queued are collected above, before the queue is checked. If the
+            # queue is empty now, the objects of those namespaces are therefore in the cache.
             if listed and not len(self._fifo):
                 self._synced_namespaces.update(listed)
             return

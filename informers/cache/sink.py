@@ -58,8 +58,8 @@ class Sink(Protocol):
 def runs(events: Iterable[WatchEvent], plain: Callable[[], bool]) -> Iterator[list[Delta] | WatchEvent]:
     """Group consecutive ADDED, MODIFIED and DELETED events into lists of deltas, and yield other events one by one.
 
-    While `plain()` returns False, nothing is grouped and every event is yielded on its own. `plain` is called at the
-    start, and again after each event that was yielded on its own.
+    The callback `plain` returns whether grouping is allowed. While it returns False, every event is yielded on its own.
+    The callback is called at the start, and again after each event that was yielded on its own.
     """
     changes: list[Delta] = []
     types: Mapping[str, DeltaType] = _DELTA_TYPES if plain() else {}

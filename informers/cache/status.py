@@ -28,7 +28,8 @@ class ReflectorStatus:
     of the current failure, such as "refused", "connection", "forbidden" or "not found" (the kind is not served). It is
     "" if there is no failure.
 
-    `unreadable` counts list items and events that could not be decoded; `last_unreadable` describes the last one.
+    `unreadable` counts the list items and events that could not be decoded. `last_unreadable` describes the most recent
+    decoding failure.
     """
 
     source: str
@@ -62,8 +63,9 @@ class InformerStatus:
     the cached object.
 
     `unreadable` counts items and events that could not be decoded or whose transform failed, and `last_unreadable`
-    describes the last one. `index_errors` counts the exceptions of each index function, and `last_index_error`
-    describes the last one. `unfinished` names the threads that were still running when `stop` timed out.
+    describes the most recent of these failures. `index_errors` counts the exceptions of each index function, and
+    `last_index_error` describes the most recent exception. `unfinished` names the threads that were still running when
+    `SharedInformer.stop` timed out.
     """
 
     name: str
@@ -90,7 +92,8 @@ class InformerMetricsProvider(Protocol):
     def informer(self, status: Callable[[], InformerStatus]) -> None:
         """Start reporting an informer.
 
-        :param status: a bound method of the informer. Keep only a weak reference to it, or the informer is never freed.
+        :param status: the informer's bound method that returns its status. Keep only a weak reference to the method,
+            because a strong reference would prevent the informer from being freed.
         """
 
 

@@ -73,7 +73,8 @@ def _wait_for_all(informers: Sequence[Syncing], timeout: float) -> list[tuple[Sy
         except SyncError as error:
             failures.append((informer, error))
             if not isinstance(error, SyncTimeout):
-                # The overall wait has failed anyway, so check the remaining informers without waiting for them.
+                # This informer cannot sync, so waiting for all informers has failed. Check the remaining informers
+                # without waiting for them.
                 deadline = Deadline(0.0)
     return failures
 

@@ -51,12 +51,12 @@ class Codec:
         """
         if zstd is None:
             return None
-        # The dictionary's content is cut off at `_MOST_BYTES`. Put the smallest examples first, so that one large
-        # example cannot take up all the space.
+        # The content of the zstd dictionary is made of example objects, and is cut off after `_MOST_BYTES` bytes. Put
+        # the smallest examples first, so that one large example cannot fill the whole dictionary.
         examples = sorted(examples, key=len)
         content = b"".join(examples[::2])[:_MOST_BYTES]
-        # Half of the examples form the content of the dictionary. zstd uses the other half to gather statistics about
-        # the bytes that it cannot find in the dictionary.
+        # Half of the examples form the content of the dictionary. zstd trains its entropy tables on the remaining
+        # examples. These tables encode the bytes of an object that have no match in the dictionary.
         try:
             return cls(zstd.finalize_dict(zstd.ZstdDict(content, is_raw=True), examples[1::2], 2 * _MOST_BYTES, _LEVEL))
         except (zstd.ZstdError, ValueError):

@@ -1,8 +1,9 @@
 """`Compression`: decides when to compress the objects in the informers of one client.
 
-Index functions, handlers and reconciles are likely to read a new object soon, so the newest megabyte of objects stays
-uncompressed. When a thread adds objects beyond that limit, the same thread compresses the oldest objects. As a result,
-uncompressed objects take a bounded amount of memory, no matter how many informers there are or how far they lag behind.
+Index functions, handlers and reconciles are likely to read a new object soon. So the most recently added objects stay
+uncompressed, up to a total of one megabyte. A thread that adds objects beyond that limit also compresses the oldest
+uncompressed objects. As a result, uncompressed objects take a bounded amount of memory, no matter how many informers
+there are or how far they lag behind.
 
 An `Object` must never refer to a `Compression`, because that would create a reference cycle. The garbage collector
 does not track `Object` instances, so it could not free the cycle.

@@ -52,7 +52,8 @@ OBJECT = Rule(
 ObjectLike: TypeAlias = Annotated[Mapping[str, Any] | Model, OBJECT]
 """A Kubernetes object in any form: an `Object`, an instance of a model class, or a dict."""
 
-# The server requires six fractional digits in the timestamp fields below, but encoders omit a fraction that is zero.
+# The server requires six fractional digits in the timestamp fields below. However, JSON encoders omit the fractional
+# digits if a time falls on a whole second.
 _MICRO_TIMES = {
     "Event": ["eventTime", "series.lastObservedTime"],
     "Lease": ["spec.acquireTime", "spec.renewTime"],
@@ -189,7 +190,8 @@ def to_json(model: object) -> dict[str, Any]:
             fields[name] = format_micro_time(micros)
     if data.get("status") == {} and _omits_empty_status(cast(Any, type(model))):
         del data["status"]
-    # A dataclass treats `api_version` as a field if the attribute has a type annotation. Remove that field again.
+    # If the class attribute `api_version` of a dataclass has a type annotation, it is encoded like any other field.
+    # Remove that key, because Kubernetes knows only "apiVersion".
     data.pop("api_version", None)
     return data | {"apiVersion": data.get("apiVersion") or api_version, "kind": data.get("kind") or kind}
 

@@ -105,8 +105,8 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         :param api_version: the apiVersion to use if the manifest has none
         :param kind: the kind to use if the manifest has none
         :param managed_fields: keep metadata.managedFields
-        :param source: the `source` attribute of another object. The new object then shares that object's default kind
-            and its cache of decoded fields
+        :param source: the `source` attribute of an existing `Object`. The new object then shares the default kind and
+            the cache of decoded fields with the existing object
         :raises MalformedObjectError: the manifest has no metadata or is invalid
         """
         if isinstance(d, Object):
@@ -134,8 +134,8 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         :param api_version: the apiVersion to use if the manifest has none
         :param kind: the kind to use if the manifest has none
         :param managed_fields: keep metadata.managedFields
-        :param source: the `source` attribute of another object. The new object then shares that object's default kind
-            and its cache of decoded fields
+        :param source: the `source` attribute of an existing `Object`. The new object then shares the default kind and
+            the cache of decoded fields with the existing object
         :raises MalformedObjectError: the manifest has no metadata or is invalid
         """
         if source is None:
@@ -475,8 +475,8 @@ def share_key(obj: Object, old: Object) -> None:
 def compress(objects: Sequence[Object], codec: Codec) -> None:
     """Compress the objects in place, unless they would not shrink. Other threads may read the objects meanwhile.
 
-    All objects of a resource share one codec, `obj.source.codec`, and are compressed with it. If a source has no codec
-    yet, the argument `codec` becomes its codec.
+    Each object is compressed with `obj.source.codec`, the codec that all objects of its resource share. If
+    `obj.source.codec` is not set yet, this function sets it to the argument `codec`.
     """
     for source, group in groupby(objects, attrgetter("source")):
         due = [*group]

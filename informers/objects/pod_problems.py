@@ -86,7 +86,8 @@ def _crash(pod: Object, container: Mapping[str, Any]) -> tuple[str, str] | None:
     """Return (reason, message) if a container has failed, or has exited although it should keep running.
 
     In a crash loop, the container alternates between the states "terminated" and "waiting". The message should stay the
-    same in both states. This function therefore words the terminated state as `find_problem` words the waiting state.
+    same in both states. So for a terminated container that has been restarted before, this function returns the
+    CrashLoopBackOff message that `find_problem` returns for a waiting container.
     """
     ended = (container.get("state") or {}).get("terminated")
     if not ended:

@@ -418,7 +418,7 @@ class FieldSelector:
         return ",".join(map(str, self.requirements))
 
 
-# The union includes `Any` to allow models, which have no common base class.
+# `Labels` includes `Any` so that a selector can be given as a model instance. Models have no common base class.
 Labels: TypeAlias = LabelSelector | str | Mapping[str, Any] | Any | None
 Fields: TypeAlias = FieldSelector | str | None
 

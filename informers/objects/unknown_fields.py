@@ -45,8 +45,8 @@ def keep_unknown_fields(stored: Any, before: Any, after: Any, path: str = "") ->
 def apply_changes(stored: Any, before: Any, after: Any, path: str = "") -> Any:
     """Return `stored` with the changes between `before` and `after` applied to it.
 
-    The arguments are the same as for `keep_unknown_fields`. Unlike that function, this one does not add the default
-    values of the model to the result.
+    The arguments are the same as for `keep_unknown_fields`. Decoding `stored` into a model may fill in default values.
+    The result of `keep_unknown_fields` includes those defaults, but the result of this function does not.
 
     >>> apply_changes({"new": 1}, {"replicas": 1}, {"replicas": 1, "paused": True})
     {'new': 1, 'paused': True}

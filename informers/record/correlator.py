@@ -8,8 +8,8 @@ The rules are the same as in client-go's event correlator:
   without an event.
 - Each component may write a burst of 25 events per object and event type, and after that one event every five minutes.
 
-All state is kept in LRU caches of 4096 entries, so memory use is bounded. The caller passes in the time, both as `now`
-in monotonic seconds and as the timestamp to write.
+All state is kept in LRU caches of 4096 entries, so memory use is bounded. This module does not read a clock. The caller
+passes the current time in two forms: as monotonic seconds, and as the timestamp to write into the event.
 """
 
 from __future__ import annotations
@@ -161,8 +161,8 @@ def involved_object(obj: Mapping[str, Any]) -> tuple[tuple[str, str], ...]:
     }
     if not fields["name"] or not fields["kind"]:
         raise ValueError(f"obj: expected an object with a kind and a metadata.name, got {brief_repr(obj)}")
-    # The resourceVersion is left out. Events are grouped by these fields, so with a resourceVersion, the events of an
-    # object that keeps changing would never be grouped.
+    # The resourceVersion is left out, because events are grouped by the fields of `involvedObject`. If these fields
+    # included the resourceVersion, the events of an object that keeps changing would never be grouped.
     return tuple(sorted((k, str(v)) for k, v in fields.items() if v))
 
 

@@ -116,7 +116,7 @@ class EventBroadcaster:
         self._events = client.resource("v1", "Event")
         self._on_result = on_result
         self._queue: queue.Queue[EventRecord | None] = queue.Queue()
-        # Each event type has its own limit, so that Normal events cannot crowd out warnings.
+        # The queue has a separate size limit for each event type, so that Normal events cannot crowd out warnings.
         self._slots = {type: threading.Semaphore(size) for type in TYPES}
         self._correlator = Correlator(host=host)
         self._stopping = threading.Event()
@@ -192,7 +192,9 @@ class EventBroadcaster:
         with suppress(queue.Empty):
             while True:
                 events.append(self._queue.get_nowait())
-        self._queue.put(None)  # None wakes the writer thread. The loop above may have removed it, so queue another
+        # A None in the queue wakes the thread that writes events. The loop above may have removed a None before that
+        # thread saw it, so queue a new None.
+        self._queue.put(None)
         return [event for event in events if event is not None]
 
     def _run(self) -> None:
@@ -243,7 +245,8 @@ class EventBroadcaster:
         return "created"
 
     def _give_up(self, attempt: int) -> bool:
-        # The first wait is randomized, so that many clients do not reconnect to a restarted server at the same moment.
+        # The wait before the first retry of a failed write is randomized, so that many clients do not reconnect to a
+        # restarted server at the same moment.
         share = random.random() if attempt == 0 else 1.0
         return attempt + 1 >= TRIES or self._stopping.wait(RETRY_SECONDS * share)
 

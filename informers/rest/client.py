@@ -1,7 +1,7 @@
 """`Client`: access to one API server.
 
-The client leaves the execution of requests to a `Backend`. Because the backend can be exchanged, the same client,
-resources and argument checks are used both over HTTP and with the in-memory store of `pysedna.testing.FakeClient`.
+The client leaves the execution of requests to a `Backend`. One backend uses HTTP, and another uses the in-memory store
+of `pysedna.testing.FakeClient`. Both work with the same `Client` class, `Resource` class and argument checks.
 """
 
 from __future__ import annotations
@@ -40,7 +40,8 @@ OnRequest = Callable[[RequestTrace], None]
 _PODS = ResourceInfo("v1", "Pod", "pods", subresources=frozenset({"exec", "log"}))
 _WRONG_CONTAINER = ("is not valid for pod", "a container name must be specified")
 _MEBIBYTE = 1 << 20
-# The wrappers that `wrap_new_clients` has registered. This state is global because they apply to the whole process.
+# The backend wrappers that the function `wrap_new_clients` has registered. They are kept in a global variable, because
+# they apply to all new clients in the process.
 _wrappers: list[Callable[[Backend], Backend]] = []
 
 
@@ -395,7 +396,8 @@ class Client:
         # Check `wrapper` by hand. This method is called in every reconcile, and the `checked` decorator would inspect
         # the signature of `wrapper` each time.
         expect(callable(wrapper), "wrapper", "a function of (Backend)", wrapper)
-        # Bypass the constructor, because it would create new caches, and a subclass may take other arguments.
+        # Create the new client without calling `__init__`. The constructor would create new caches instead of sharing
+        # those of this client, and the constructor of a subclass may take other arguments.
         client = Client.__new__(Client)
         client._backend = not_coroutine(wrapper(self._backend), "wrapper")
         client._timeout, client._managed_fields = self._timeout, self._managed_fields

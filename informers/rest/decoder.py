@@ -95,8 +95,8 @@ class ObjectDecoder:
         self._managed_fields = managed_fields
         self._partial = partial
         self._make = maker(self.source, managed_fields=managed_fields, drop_kind=partial)
-        # The shape is the fast decoder for the field names seen so far. It is never modified, only replaced, so other
-        # threads can read it without a lock.
+        # `_shape` is a fast decoder for objects that have only the field names seen so far. It is never modified, only
+        # replaced, so other threads can read it without a lock.
         self._shape = COMMON
 
     def object(self, body: bytes) -> Object:
@@ -230,8 +230,8 @@ class ObjectDecoder:
         """Decode one object.
 
         If this decoder drops managedFields, decoding succeeds even if the managedFields are nested too deeply to parse.
-        This matters because any user who may write an object can store such managedFields in it, whatever its kind. If
-        decoding failed, that user could hide the object from controllers.
+        This matters because any user with write access to an object of any kind can give the object such deeply nested
+        managedFields. If decoding failed, that user could hide the object from controllers.
         """
         try:
             return self._build(_decode_fields(raw))

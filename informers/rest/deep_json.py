@@ -11,8 +11,8 @@ from collections.abc import Iterator
 
 import msgspec
 
-# The pattern lets an unterminated string match up to the end of the data. Otherwise the search would start again at
-# each quote inside that string, which would take quadratic time.
+# The pattern below also matches a JSON string that has no closing quote, up to the end of the data. Otherwise, the
+# regex search would start again at each quote inside that string, which would take quadratic time.
 _TOKEN = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*(?:"|\\?\Z)|[][{},]', re.DOTALL)
 _FIELD = re.compile(rb'\s*("[^"\\]*(?:\\.[^"\\]*)*")\s*:(.*)', re.DOTALL)
 _decode_name = msgspec.json.Decoder(str).decode

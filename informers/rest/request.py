@@ -74,7 +74,7 @@ class ResourceInfo:
 
     @property
     def root(self) -> str:
-        """The path of the group version."""
+        """The URL path of the resource's API version, such as ``/apis/apps/v1``."""
         return group_path(self.api_version)
 
 

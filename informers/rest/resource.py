@@ -574,8 +574,9 @@ class Resource(Generic[ModelT]):
         query = write_options(dry_run, field_manager, field_validation)
         if force:
             query["force"] = "true"
-        # If a model has a creationTimestamp, it was read from the server. Decoding then dropped the fields that the
-        # model class does not declare. Restore those fields, so that the apply request does not omit them.
+        # If a model has a creationTimestamp, the model was read from the server. When the server's object was decoded,
+        # the fields that the model class does not declare were dropped. Restore those fields, so that the apply request
+        # does not omit them.
         if not isinstance(obj, Mapping) and metadata_of(manifest).get("creationTimestamp"):
             manifest = self._complete(manifest, type(obj), key, subresource, deadline)
         body = apply_body_of(manifest, info, subresource)
@@ -706,8 +707,9 @@ class Resource(Generic[ModelT]):
         content_type: str = "application/json",
     ) -> Request:
         info = self.info(timeout=deadline.left())
-        # A whole object may be passed as `key`. Before a write, check that this object has the right kind. A child
-        # often has the same name as its owner, so passing the owner instead of the child would otherwise go unnoticed.
+        # A whole object may be passed as `key`. Before a write, check that this object has the resource's kind. A child
+        # object often has the same name as its owner. Without the check, a caller that passed the owner by mistake
+        # would get no error.
         if verb != "get" and not isinstance(key, str | tuple) and kind_name(key) not in ("", info.kind):
             raise ValueError(f"key: expected a key or a {info.kind}, got a {kind_name(key)}")
         key = as_key(key)

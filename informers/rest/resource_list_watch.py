@@ -25,8 +25,9 @@ _METADATA_PAGE = 2000
 class ResourceListWatch(ListWatch):
     """Lists and watches a resource. Created by `Resource.list_watch`.
 
-    Unlike in `Resource.list`, `timeout` is not a limit for the total time. Each 64 KiB received extends the deadline by
-    one second. A large list therefore does not time out while it keeps arriving, but a stalled list does.
+    The `timeout` of a list request is not a limit for the total time, as it is in `Resource.list`. Instead, each 64 KiB
+    received extends the deadline by one second. A large list therefore does not time out while it keeps arriving, but a
+    stalled list does.
 
     :param read: `Resource.list`, with the namespace and selectors already bound
     :param open_watch: `Resource.watch`, with the namespace and selectors already bound

@@ -22,8 +22,8 @@ _WATCH_SECONDS = 300.0
 class ObjectWait:
     """The state of one call to `Resource.wait_until`.
 
-    `read` and `open_watch` are `Resource.list` and `Resource.watch`, with a field selector for the object's name
-    already bound. `remaining` is `Backend.remaining`.
+    The parameters `read` and `open_watch` are the methods `Resource.list` and `Resource.watch`, with a field selector
+    for the object's name already bound. The parameter `remaining` is the method `Backend.remaining`.
     """
 
     def __init__(

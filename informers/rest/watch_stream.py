@@ -74,12 +74,14 @@ class HttpWatchStream(WatchStream):
     Reading raises these errors:
 
     - ApiError for an ERROR event.
-    - TransportError if the connection is lost, or if the server has not ended the watch after `seconds` plus 30 s.
+    - TransportError if the connection is lost, or if the watch is still open 30 s after the server should have ended
+      it. The constructor's parameter `seconds` says when the server should end the watch.
     - MalformedResponseError if the response violates HTTP. Events that arrived together with the invalid part are lost.
 
-    An invalid event is logged and skipped. `unreadable` counts the skipped events, and `last_unreadable` describes the
-    latest one. `unreadable_keys` collects the keys of their objects, except for keys that could not be read. An invalid
-    DELETED event raises MalformedResponseError instead, because only a new list can show which object is gone.
+    An invalid event is logged and skipped. The attribute `unreadable` counts the skipped events, and `last_unreadable`
+    describes the latest skipped event. The attribute `unreadable_keys` collects the keys of the objects in skipped
+    events, if those keys can be read. An invalid DELETED event is not skipped but raises MalformedResponseError,
+    because only a new list request can show which object is gone.
     """
 
     def __init__(

@@ -16,7 +16,8 @@ class MissingExtraError(ModuleNotFoundError):
 def needs_extra(extra: str, feature: str) -> Iterator[None]:
     """Turn a failed import inside the `with` block into a `MissingExtraError` that names the extra to install.
 
-    If such blocks are nested, the error names the extra of the outermost block, because that extra includes the others.
+    If `needs_extra` blocks are nested, the error names the extra of the outermost block, because installing that extra
+    also installs the extras of the inner blocks.
 
     :param extra: the name of the extra in `setup.cfg`, such as "webhook"
     :param feature: how the error message names the feature, such as "a webhook"

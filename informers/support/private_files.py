@@ -60,8 +60,8 @@ def _check(path: Path, status: os.stat_result, *, is_parent: bool) -> None:
 def _is_private_group(group: int) -> bool:
     """Return whether `group` is root's group or the group that is named after the current user.
 
-    Write access for such a group is accepted. Systems that give each user a private group use the umask 002, so files
-    there are group-writable by default.
+    A file that such a group can write to still counts as safe. Systems that give each user a private group use the
+    umask 002, so files there are group-writable by default.
     """
     if sys.platform == "win32":
         return False

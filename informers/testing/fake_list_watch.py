@@ -62,9 +62,9 @@ class Fault(Enum):
     REORDER = "reorder of connections"
     """New requests are answered by a lagging server, whose data is no longer updated.
 
-    The lagging server may return lists that are older than the requested version. It rejects a watch that starts from
-    a version that the server does not have. It delivers newer events only after `FakeListWatch.recover`. A list without
-    a resourceVersion still returns the latest state.
+    The lagging server may return lists that are older than the requested version. It rejects a watch that starts from a
+    version that the server does not have. Its watches deliver the events of later writes only after the test calls
+    `FakeListWatch.recover`. A list without a resourceVersion still returns the latest state.
     """
     EMPTY = "empty 200"
     """The next request succeeds with an empty response: a watch that ends immediately, or a list without a body."""
@@ -131,7 +131,7 @@ class FakeListWatch(ListWatch):
     def delete(self, key: ObjectKey | str) -> Object:
         """Delete an object and return its final state.
 
-        If `poison` has made the object undecodable, only its metadata is returned.
+        If the method `poison` has made the object undecodable, only the object's metadata is returned.
 
         :param key: an `ObjectKey`, ``"namespace/name"`` or ``"name"``
         :raises NotFoundError: there is no such object

@@ -20,8 +20,9 @@ _SLOW = 1.0
 class FakeWatch(WatchStream):
     """One open watch of a `FakeListWatch`.
 
-    The methods in the section "for the source" are called by the `FakeListWatch`, which must hold `condition` during
-    the call. `stalled` returns whether events are currently held back. `on_end` is called when the watch has ended.
+    The methods in the section "for the source" are called by the `FakeListWatch`, which must hold the lock of the
+    constructor's argument `condition` during the call. The callback `stalled` returns whether events are currently held
+    back. The callback `on_end` is called when the watch has ended.
     """
 
     def __init__(

@@ -1,8 +1,8 @@
 """`HistoryChecker`: checks that an informer delivers a valid sequence of events, and that its cache matches the server.
 
-A `HistoryChecker` is an event handler. It uses the earlier events of an object to decide which events may follow. These
-rules hold regardless of how the server and the network behave. So the checker needs no list of expected events, and can
-be used in any test that injects faults.
+A `HistoryChecker` is an event handler. It uses the earlier events of an object to decide which events may follow. The
+rules for the order of events hold regardless of how the server and the network behave. So the checker needs no list of
+expected events, and can be used in any test that injects faults.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ class HistoryChecker:
     must be the object that was delivered last, and the version must increase, except that a resync repeats the same
     object. No event may follow a delete that was observed on the watch. Only one object per key may exist at a time.
 
-    If a delete has `final_state_unknown` set, it carries the object's last known state, which the checker appends to
-    `unknown_deletes`. Such an object might still exist, so the checker allows it to be added again. This happens, for
-    example, if the object's kind was not served for a while.
+    A delete event that has `final_state_unknown` set carries the object's last known state. The checker appends that
+    state to its list `unknown_deletes`. The object might still exist, so the checker allows a later add event for the
+    same object. Such a sequence occurs, for example, if the API server did not serve the object's kind for a while.
 
     The handler never raises. It collects the violations in the list `wrong`.
 
@@ -83,8 +83,8 @@ class HistoryChecker:
 
         :param objects: returns the expected objects; called repeatedly while the checker is locked
         :param timeout: seconds of real time
-        :raises AssertionError: the objects still differ after the timeout. The message lists the differences, which are
-            not added to `wrong`.
+        :raises AssertionError: the objects still differ after the timeout. The message lists the differences. They are
+            not added to the checker's list of violations, `wrong`.
         """
         clock = MonotonicClock()
         deadline = clock.now() + timeout

@@ -44,7 +44,8 @@ class Endpoint:
     def differs_from(self, other: Endpoint) -> bool:
         """Return whether this endpoint has different connection settings or credentials than `other`.
 
-        If a request to `other` failed because of the address or the credentials, a different endpoint is worth a retry.
+        If a request to `other` failed because of the address or the credentials, and this endpoint differs from
+        `other`, then it is worth retrying the request with this endpoint.
         """
         return self.pool is not other.pool or self.headers() != other.headers()
 
@@ -55,9 +56,9 @@ class EndpointSource(Protocol):
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
         """Read the configuration and return its endpoint. Raises ConfigError if that fails.
 
-        This method may block while it reads files, or for at most 60 s while a credential plugin runs. The connection
-        pool of `previous` is reused unless a connection setting has changed. If the reload was caused by a failed
-        request to `previous`, `failure` is the error of that request.
+        This method may block while it reads files, or for at most 60 s while a credential plugin runs. `previous` is
+        the endpoint that was loaded before. Its connection pool is reused unless a connection setting has changed. If
+        the reload was caused by a failed request to `previous`, `failure` is the error of that request.
         """
 
 
@@ -116,8 +117,9 @@ def make_endpoint(
     headers = {"Authorization": header(authorization)} if authorization else {}
     reload = time.monotonic() + _RELOAD_SECONDS
     expires = reload if expires is None else min(reload, expires)
-    # A pool loads the system's certificate authorities only once, but they can be updated while `server` stays the
-    # same. If the client relies on these authorities and TLS has failed, create a new pool to load them again.
+    # A connection pool loads the system's certificate authorities only once, but the system can update them while the
+    # settings in `server` stay the same. If the client relies on these authorities and TLS has failed, create a new
+    # pool to load the authorities again.
     outdated = server.certificates.authority is None and isinstance(failure, TlsError)
     if previous is not None and previous.settings == server and not outdated:
         return replace(previous, headers=lambda: headers, expires=expires)

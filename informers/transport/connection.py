@@ -1,9 +1,10 @@
 """`Connection`: a socket with its TLS sessions. A connection can keep receiving while a send is unfinished.
 
 A blocking send could deadlock in two situations. First, a server might answer before it has read the whole request, and
-then stop reading. Second, a command in a container stops reading its input if nobody reads its output. To avoid both,
-`send` never blocks, and queues whatever the socket does not accept at once. `receive` sends the queued bytes while it
-waits for data. Each wait ends at the deadline of the current request. The request's `Exchange` holds that deadline.
+then stop reading. Second, a command in a container stops reading its input if nobody reads its output. To avoid both
+deadlocks, the method `send` never blocks, and queues whatever the socket does not accept at once. The method `receive`
+sends the queued bytes while it waits for data. Each wait ends at the deadline of the current request, which is stored
+in the request's `Exchange` object.
 """
 
 from __future__ import annotations
@@ -88,7 +89,8 @@ class Connection:
     def is_idle(self) -> bool:
         """Return whether the connection can carry a new request.
 
-        It can if all queued bytes were sent, no unread data has arrived, and the server has not closed the connection.
+        The connection can do so if all queued bytes were sent, no unread data has arrived, and the server has not
+        closed the connection.
         """
         if self._unsent or self._has_failed_to_send or any(each.is_closed or each.error for each in self._sessions):
             return False

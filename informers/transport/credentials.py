@@ -22,10 +22,11 @@ _log = logging.getLogger(__name__)
 _PAUSE = 5.0
 """The seconds to wait before the next reload, if the last reload failed or requests still fail after it."""
 _RELOAD_WAIT = 1.0
-"""Seconds that a request waits for a scheduled reload before it continues with the old configuration.
+"""Seconds that a request waits for a scheduled configuration reload before it continues with the old configuration.
 
-One second is enough to read files. A credential plugin can take a minute, but the plugin is started up to a minute
-before its credential expires. A request that stops waiting can therefore usually still use the old credential.
+One second is enough to read configuration files. A credential plugin can take a minute to run, but the plugin is
+started up to a minute before the old credential expires. A request that stops waiting can therefore usually still use
+the old credential.
 """
 
 

@@ -120,8 +120,9 @@ class Dialer:
     def connect(self, exchange: Exchange) -> Connection:
         """Open a new connection for the request `exchange`, within the request's deadline. Raises OSError.
 
-        Aborting `exchange` also aborts the attempt. If the server's certificate cannot be verified, this method retries
-        with each TLS context from `Certificates.fallback_contexts`. Each context trusts a single certificate authority.
+        Aborting `exchange` also aborts the connection attempt. If the server's certificate cannot be verified, this
+        method retries with each TLS context from `Certificates.fallback_contexts`. Each of these contexts trusts a
+        single certificate authority.
         """
         errors: list[ssl.SSLCertVerificationError] = []
         contexts: Sequence[ssl.SSLContext | None] = self._contexts
@@ -130,8 +131,8 @@ class Dialer:
                 return self._connect(exchange, context)
             except ssl.SSLCertVerificationError as error:
                 errors.append(error)
-        # A signature failure only means that we tried the wrong certificate authority. Any other error says more about
-        # the cause, so raise such an error if there is one.
+        # A failed check of the certificate's signature only means that we tried the wrong certificate authority. Any
+        # other error says more about why the connection failed, so prefer to raise one of the other errors.
         raise next((error for error in errors if error.verify_code != _SIGNATURE_FAILURE), errors[0])
 
     def _connect(self, exchange: Exchange, context: ssl.SSLContext | None) -> Connection:

@@ -1,8 +1,8 @@
 """`Exchange`: the state and the deadline of one request. `Cancellation` aborts requests from another thread.
 
-If each read had its own timeout, a server that sends a byte now and then could keep a request alive forever. To prevent
-that, all waits of a request end at one deadline. An exchange also records how far the request has progressed, so that
-an error can say at which stage the request failed.
+If each socket read had its own timeout, a server that sends a byte now and then could keep a request alive forever. To
+prevent that, a request has a single deadline, which applies whenever the request waits. An exchange also records how
+far the request has progressed, so that an error can say at which stage the request failed.
 """
 
 from __future__ import annotations

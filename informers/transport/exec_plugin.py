@@ -72,9 +72,10 @@ class ExecPlugin:
     ) -> ExecCredential:
         """Return the credential, and run the plugin first if necessary. Raises ConfigError if the plugin fails.
 
-        Running the plugin blocks for at most 60 s. `cluster` is the value that `cluster_info` returned, and is passed
-        to the plugin if `plugin` sets provideClusterInfo. A relative command path is resolved against `directory`. If a
-        request with the previous credential has failed, `failure` is the error of that request.
+        Running the plugin blocks for at most 60 s. `cluster` is the value that the function `cluster_info` returned.
+        The plugin receives this value if its configuration (`plugin`) sets provideClusterInfo. A relative command path
+        is resolved against `directory`. If a request with the previous credential has failed, `failure` is the error of
+        that request.
         """
         inputs = (plugin, cluster if plugin.provide_cluster_info else None, directory)
         known = self._credential
@@ -123,7 +124,8 @@ def _run(plugin: ExecConfig, cluster: Mapping[str, Any] | None, directory: Path)
     interactive = plugin.interactive_mode != "Never" and os.isatty(0)
     if plugin.interactive_mode == "Always" and not interactive:
         raise ConfigError(f"{where}: interactiveMode is Always, but standard input is not a terminal")
-    # Find the executable ourselves, because `subprocess` would search the $PATH of the plugin's environment, not ours.
+    # Find the executable on the $PATH of this process. `subprocess` would instead search the $PATH in the environment
+    # that is passed to the plugin.
     command = os.path.normpath(directory / plugin.command) if os.path.dirname(plugin.command) else plugin.command
     if (executable := shutil.which(command)) is None:
         raise ConfigError(f"{where}: executable not found{f' ({plugin.install_hint})' if plugin.install_hint else ''}")

@@ -13,7 +13,8 @@ from urllib.parse import quote
 
 import httptools
 
-# This limit is far above the usual size of headers, because a server sends a Warning header for each unknown field.
+# This limit is far above the usual size of response headers, because an API server sends one Warning header for each
+# unknown field in the object that a client writes.
 _MAX_HEADER_BYTES = 1 << 18
 _TOKEN = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 _UNSAFE_IN_TARGET = re.compile(r'[^!-~]|["#<>\\^`{|}]')
@@ -71,7 +72,8 @@ class ResponseParser:
         # httptools calls `on_body` for each event of a watch. A built-in method is faster than a Python function.
         self.on_body = self._pieces.append
         self._parser = httptools.HttpResponseParser(self)
-        # Go tolerates the deviations from HTTP below. We do too, so that any proxy that works for kubectl works for us.
+        # The options below accept responses that deviate from the HTTP standard in ways that Go's HTTP client
+        # tolerates. Any proxy that works for kubectl therefore also works for this client.
         self._parser.set_dangerous_leniencies(
             lenient_chunked_length=True,
             lenient_headers=True,
@@ -136,7 +138,7 @@ class ResponseParser:
     def _has_no_body(self) -> bool:
         """Return whether the request method rules out a response body, regardless of the headers.
 
-        httptools cannot decide this, because it does not know the request.
+        The parser library httptools cannot decide whether a body follows, because it does not know the request method.
         """
         return self._method in ("HEAD", "CONNECT")
 

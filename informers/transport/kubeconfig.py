@@ -208,7 +208,8 @@ def _rewrite(path: Path, content: bytes) -> None:
         if error.errno not in (errno.EACCES, errno.EPERM, errno.EROFS, errno.EBUSY):
             raise
         # The file cannot be replaced, for example because it is mounted into a container. Overwrite it in place instead
-        # of giving up, because the old refresh token in the file might no longer be valid.
+        # of giving up. The new content holds refreshed OIDC tokens, and the old refresh token in the file might no
+        # longer be valid.
         path.write_bytes(content)
 
 
@@ -216,7 +217,7 @@ def _rewrite(path: Path, content: bytes) -> None:
 class _Identity:
     """The credentials of a user: an Authorization header value, a client certificate with its key, or both.
 
-    `expires` is a `time.monotonic` time.
+    The attribute `expires` is the time at which the credentials expire, on the clock `time.monotonic`.
     """
 
     authorization: str | None = None

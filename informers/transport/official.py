@@ -56,9 +56,9 @@ class ApiClientSource:
         return replace(make_endpoint(server, None, previous, failure), headers=self._authorization)
 
     def _authorization(self) -> Mapping[str, str]:
-        # `auth_settings` calls the token refresh hook, which changes the configuration in place, so the call needs the
-        # lock. A refresh can be slow. An urgent request, such as a Lease renewal, therefore uses the previous headers
-        # instead of waiting for the lock.
+        # The official client's method `auth_settings` calls the token refresh hook, which changes the configuration in
+        # place. So `self._lock` must be held during the call. A refresh can be slow. An urgent request, such as a Lease
+        # renewal, therefore uses the previous headers instead of waiting for the lock.
         last = self._last_headers
         if not self._lock.acquire(blocking=last is None or not is_urgent()):
             return last or {}

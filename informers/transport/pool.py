@@ -56,8 +56,8 @@ class Pool:
         exchange.remaining()
         idle = self._idle_for_urgent if is_urgent() else self._idle
         # A stream never returns its connection to the pool. An urgent stream, such as the watch of a Lease, therefore
-        # opens a new connection. The idle connection stays available for the next renewal of the Lease, which cannot
-        # afford the two extra round trips of connecting.
+        # opens a new connection instead of taking an idle one from the pool. The idle connection stays available for
+        # the next renewal of the Lease, which cannot afford the two extra round trips of connecting.
         connection = None if is_stream and is_urgent() else idle.take()
         connection = connection or self._dialer.connect(exchange)
         try:

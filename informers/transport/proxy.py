@@ -28,8 +28,8 @@ class Proxy:
     """The URL of a proxy, and the login that it requires.
 
     :param tls_server_name: the name to expect in the certificate of an HTTPS proxy; by default the proxy's host
-    :param extra_headers: additional headers for the proxy. Like `tls_context`, they are set only when the configuration
-        comes from the official client
+    :param extra_headers: additional headers for the proxy. These headers and the field `tls_context` are set only when
+        the configuration comes from the official Kubernetes client
     """
 
     url: str

@@ -66,9 +66,10 @@ class Certificates:
     def fallback_contexts(self) -> list[ssl.SSLContext]:
         """Create a separate context for each certificate authority that has the same subject as another authority.
 
-        During a CA rotation, a bundle contains several authorities with the same subject. If the certificates have no
-        key identifiers, OpenSSL checks the server's certificate only against the first of these authorities. Go tries
-        all of them. To do the same, `Dialer` tries the returned contexts one after another.
+        During a CA rotation, a CA bundle contains several authorities with the same subject. If the certificates have
+        no key identifiers, OpenSSL checks the server's certificate only against the first of these authorities, whereas
+        Go tries all of them. To match Go, the class `Dialer` tries to connect with each of the returned contexts in
+        turn.
         """
         if self.authority is None:
             return []

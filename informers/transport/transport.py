@@ -96,7 +96,8 @@ class Call:
 class RequestTrace:
     """One attempt of a request, for `on_request`. Never contains headers, bodies or credentials.
 
-    `seconds` is the time from connecting until the response was read. For a watch, the time ends with the headers.
+    `seconds` is the time from connecting until the response was read. For a watch, the measurement ends when the
+    response headers have arrived.
     If there was no response, `status` is None and `error` says why. `attempt` counts from 1 within one call.
     `received_bytes` is the size of the body before it is decompressed.
     """
@@ -281,7 +282,7 @@ class Transport:
                     self._clock.wait(self._condition, left)
                 elif cancellation.cancelled.is_set():
                     raise ConnectionReset(f"the request to {self.server} was cancelled", address=self.server)
-                else:  # a cancellation does not notify this condition, so check it regularly
+                else:  # cancelling a request does not wake this thread, so wake up regularly to check for that
                     self._clock.wait(self._condition, min(left, _CANCELLATION_POLL))
             self._check_open()
 
@@ -410,7 +411,8 @@ class Transport:
 def _encode_query(call: Call) -> str:
     """Return the URL-encoded query of a call. Writes repeat the same few queries, so their encoding is cached."""
     query = call.query or {}
-    # Only requests with a body use the cache. This excludes exec requests, whose query may contain secrets.
+    # Cache the encoded query only for requests with a body. An exec request has no body, so its query, which may
+    # contain secrets, is never cached.
     is_repeated = call.body is not None and call.verb != "raw"
     return _encode_cached(tuple(query.items())) if is_repeated else urlencode(query, doseq=True)
 

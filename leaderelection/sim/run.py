@@ -50,7 +50,7 @@ class Move(NamedTuple):
     """A description of the change, such as "takes over at 22"."""
     why: str
     since: int
-    """The tick at which the wait or timeout began that led to this change.
+    """The tick at which the wait or timeout began whose end caused this change of leadership.
 
     For a leader that stops, this is the tick of its last renewal. For a candidate that takes over after a wait, this is
     the tick at which the candidate last saw a change of the lease.
@@ -167,8 +167,9 @@ class SimRecording:
     def margin(self) -> float:
         """Return the worst-case gap between two leaders in seconds, given the pauses and clock rates of this run."""
         fast, slow = float(max(self.rates)), float(min(self.rates))
-        # `Config.margin` assumes that the clock rates lie between 1 - drift and 1 + drift. So divide all rates by the
-        # mean of the fastest and the slowest rate, and convert the resulting margin back to simulated seconds.
+        # `Config.margin` assumes that the clock rates lie between 1 - drift and 1 + drift. To meet that assumption,
+        # divide all rates by the mean of the fastest and the slowest rate. Then convert the resulting margin back to
+        # simulated seconds.
         unit, drift = (fast + slow) / 2, (fast - slow) / (fast + slow)
         return round(self.config.margin(drift=drift, stall=self.longest_pause() * unit) / unit, 6)
 

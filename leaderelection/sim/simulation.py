@@ -25,7 +25,8 @@ from leaderelection.sim.timeline import Timeline
 class SimConfig(Config):
     """The durations of a simulation, in ticks of one simulated second.
 
-    Unsafe durations are accepted, so that you can see what they lead to. `safe` returns whether the durations are safe.
+    Unsafe durations are accepted, so that you can see what they lead to. The method `safe` returns whether the
+    durations are safe.
     """
 
     lease_duration: int = 15
@@ -77,7 +78,8 @@ class _Candidate:
     core: ElectorCore
     cut: bool = False
     paused: bool = False
-    # The candidate's clock showed `reading` at tick `since`, and advances by `rate` per tick.
+    # The next three fields define the candidate's clock. The clock showed the time `reading` at the tick number
+    # `since`, and advances by `rate` seconds per tick.
     rate: Fraction = Fraction(1)
     reading: Fraction = Fraction(0)
     since: int = 0
@@ -240,7 +242,7 @@ class Simulation:
         :param name: one of the names with which the simulation was created
         :param delay: the number of ticks until a reply arrives
         :param lose_replies: if True, the replies to successful writes are lost. Replies to rejected writes still arrive
-        :param stale: the number of writes by which the candidate's reads lag behind the stored lease
+        :param stale: makes the candidate's reads stale. A read returns the lease as it was this many writes ago
         :raises ValueError: `delay` or `stale` is not an integer of at least 0
         """
         candidate = self._candidate(name)
@@ -366,7 +368,8 @@ class Simulation:
             self._log(candidate, "stops", core.loss)
         if term is not None:
             self._log(candidate, "leads", candidate.why)
-            # A new leader tells the resource its term number before it acts, so that fencing can reject earlier terms.
+            # A new leader sends its term number to the simulated resource on which the workers act. The resource can
+            # then reject actions from earlier terms (fencing), even before the new leader's first action.
             self._highest_term = max(self._highest_term, term)
         candidate.logged_term = term
 

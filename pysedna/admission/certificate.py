@@ -16,9 +16,9 @@ _log = logging.getLogger(__name__)
 class Certificate:
     """A certificate and its private key, both PEM files. Thread-safe.
 
-    Both files have to be replaced before the certificate expires. The server calls `context` for each new connection,
-    and `context` reloads the files if they have changed. If only one of the two files has been replaced so far, the key
-    does not match the certificate, and the last valid pair stays in use.
+    Both files have to be replaced before the certificate expires. For each new connection, the server calls the method
+    `context`, which reloads the files if they have changed. If only one of the two files has been replaced so far, the
+    key does not match the certificate, and the last valid pair stays in use.
 
     :param certificate: the path of the certificate file, which may also contain intermediate certificates after it
     :param key: the path of the unencrypted private key
@@ -51,7 +51,7 @@ class Certificate:
             return self._context
 
     def check(self, host: str) -> None:
-        """Check that an API server would accept this certificate for `host`, if it trusted no other certificate.
+        """Check that an API server that trusts only this certificate would accept it for the host name `host`.
 
         :param host: the name that the API server connects to, such as "webhook.default.svc"
         :raises OSError: verification fails, for instance because the certificate has expired or is for other hosts

@@ -52,8 +52,8 @@ def review_conversion(conversions: Sequence[Conversion], max_decoded_bytes: int,
             # The API server converts an object before it validates it. So an invalid object is the client's mistake and
             # not a bug in the webhook, and is logged without a traceback.
             invalid = isinstance(error, MalformedObjectError)
-            # The reason is sent to the client. For any error other than an invalid object, send only the exception's
-            # type, because its text may contain secrets.
+            # The reason for the failure is sent to the client that made the API request. For any error other than an
+            # invalid object, send only the exception's type, because the exception's text may contain secrets.
             reason = redact(str(error)) if invalid else f"{type(error).__name__}; see the log of the webhook"
             problem = f"cannot convert {subject} to {request.desired_api_version}: {reason}"
             message = problem[:_MAX_MESSAGE].encode(errors="replace").decode()

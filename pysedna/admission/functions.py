@@ -49,8 +49,9 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
             request.warn(f"the stored object is invalid, so the update is checked like a new object: {error}")
     before = to_json(obj) if webhook.mutating else {}
     result = webhook.function(obj, request)
-    # The function must return None, so treat any other result as a mistake. Its author may think that returning False
-    # denies the request, or that a returned copy is stored. Ignoring the result would silently admit the object as is.
+    # The webhook function must return None, so treat any other result as a mistake. The function's author may think
+    # that returning False denies the request, or that a returned copy is stored. Ignoring the result would silently
+    # admit the object as is.
     if result is not None:
         advice = "change the object in place" if webhook.mutating else "call request.deny(...)"
         raise TypeError(f"expected the function to {advice} and return None, got {type(result).__name__}")
@@ -58,7 +59,8 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
         return _denial(review, request.denials, request.warnings)
     if not webhook.mutating:
         return allow(warnings=request.warnings)
-    # If the kind has no model class, `obj` and `sent` are the same dict, which the function may have modified in place.
+    # `sent` is the object in the review, and `obj` is its decoded form. If the kind has no model class, both are the
+    # same dict, which the webhook function may have modified in place.
     stored = before if obj is sent else sent
     return patch(apply_changes(stored, before, to_json(obj)), warnings=request.warnings)
 
@@ -70,8 +72,8 @@ def _only_releases(review: Request) -> bool:
     never be deleted. A Job could not complete either, because the Job controller has to remove a finalizer from each
     finished pod.
 
-    Any other update is reviewed, even while the object is being deleted, because a finalizer can keep the object in use
-    indefinitely.
+    An update that changes anything else is passed to the webhook function, even while the object is being deleted,
+    because a finalizer can keep the object in use indefinitely.
     """
     if review.operation != "UPDATE":
         return False

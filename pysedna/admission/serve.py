@@ -18,9 +18,9 @@ from pysedna.controller import ControllerError, Manager
 def serve_webhooks(manager: Manager, certificate: Certificate, *, address: str = ":9443") -> Iterator[int]:
     """Serve the webhooks and conversions of a manager over HTTPS, and yield the port. `pysedna run` does this for you.
 
-    Call `Manager.run` inside the block. The server then runs from before the first reconcile until after the last one,
-    which matters because the writes of a reconcile may trigger a webhook. The server runs whether or not this replica
-    is the leader.
+    Call `Manager.run` inside the `with` block. The webhook server then starts before the first reconcile and stops
+    after the last one. This order matters because the writes of a reconcile may trigger a webhook. The server runs
+    whether or not this replica is the leader.
 
     This function adds the readiness check "webhooks". If the manager has conversions, point the readiness probe at
     /readyz/webhooks instead of /readyz, which also waits for the caches. A cache may need the conversion webhook in

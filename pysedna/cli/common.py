@@ -148,8 +148,9 @@ def address(context: click.Context, option: click.Parameter, value: str) -> str:
 def stop_signal() -> Iterator[Callable[[], None]]:
     """Block STOP_SIGNALS, and yield a function that waits until one of them arrives.
 
-    Until that function returns, the signals have no other effect. Afterwards, a second Ctrl-C interrupts the shutdown.
-    A second SIGTERM or SIGHUP is discarded, because terminals and the `timeout` command send these signals twice.
+    Until the yielded function returns, the signals have no other effect. Afterwards, a second Ctrl-C interrupts the
+    shutdown. A second SIGTERM or SIGHUP is discarded, because terminals and the `timeout` command send these signals
+    twice.
     """
 
     def wait() -> None:

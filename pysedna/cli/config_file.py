@@ -72,7 +72,8 @@ def read(path: Path, context: click.Context) -> dict[str, Any]:
     if not isinstance(document.value, dict):
         raise click.UsageError(f"{path}: expected lines such as 'logLevel: debug'")
     options = _options(context.command)
-    # Only `pysedna manager` accepts the extra keys of Sedna's Global Manager. Only that command has the option --edge.
+    # Only `pysedna manager` accepts the extra configuration keys of Sedna's Global Manager. That command is recognized
+    # here by its option --edge, which no other command has.
     allowed = {*options, *_WITHOUT_EFFECT, _ADDRESS, _PORT} if "edge" in options else set(options)
     values: dict[str, Any] = {}
     places: dict[str, str] = {}

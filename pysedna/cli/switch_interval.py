@@ -24,11 +24,11 @@ _LONG_WAIT = _DEFAULT / 2
 # How many times the wait for the GIL is measured. One measurement is not enough, because ordinary busy workers can make
 # half of the waits long. Only a CPU-bound thread makes all waits long.
 _PROBES = 12
-# The seconds before the first measurement, and between later measurements. The first measurement is delayed, because
-# filling the caches at startup keeps the interpreter busy.
+# The seconds until the wait for the GIL is first measured, and the seconds between later measurements. The first
+# measurement is delayed, because filling the informer caches at startup keeps the interpreter busy.
 _FIRST_PROBE, _BETWEEN_PROBES = 1.0, 0.1
-# The seconds for which the short interval is kept. The default interval is then restored, because a CPU-bound thread
-# can only be detected with the default interval.
+# The seconds for which the short switch interval stays in effect. Python's default switch interval is then restored,
+# because we can detect a CPU-bound thread only while the default interval is in effect.
 _HOLD = 2.0
 
 
@@ -85,8 +85,8 @@ class SwitchInterval:
             if (wait := self._gil_wait()) < _LONG_WAIT:
                 return False
             total += wait
-        # Subtract the time spent waiting for a CPU core. On an overloaded node the waits are long too, but a short
-        # interval would only add to the load.
+        # Subtract the time that this thread has spent waiting for a CPU core. On an overloaded node, the measured waits
+        # are long even without a CPU-bound thread, and a short switch interval would only add to the load.
         return total - (self._core_wait() - before) >= _PROBES * _LONG_WAIT
 
     def _restore(self) -> None:

@@ -255,8 +255,8 @@ class Context:
         The result includes children that were restored from a backup, and children that an earlier operator created
         for this object. In ``finalize``, the result omits the children that ``--cascade=orphan`` has orphaned.
 
-        To keep a child as it is, pass it to `apply_children`. If that child has been deleted in the meantime, it is
-        not created again. If you edit the child before you pass it, your edits are written.
+        To keep a child as it is, pass the child to `apply_children`. If that child has been deleted in the meantime, it
+        is not created again. If you edit the child before you pass it, your edits are written.
 
         Unless the reconciler has the option ``adopt``, the children of an earlier operator are not cached. To find
         them, this method sends a blocking list request in the first reconciles of an object. The request is no longer
@@ -291,7 +291,7 @@ class Context:
             that call, nothing is pruned
         :param check: if False, a failed write is listed in `Children.failed_writes` instead of being raised. The write
             is retried after 1 s, and the delay then doubles up to one minute. If the owner's spec changes, the write
-            is retried at once. Other events do not shorten the delay
+            is retried at once. Other watch events do not shorten the delay
         :raises OwnershipConflict: an object with the name of a child exists and does not belong to the owner
         :raises Cancelled: you read a child, edited it and passed it to this method, but the child has changed on the
             server since you read it
@@ -342,8 +342,8 @@ class Context:
         Use this method for a status that cannot be merged with the writes of other clients, such as the state of a
         state machine. Unlike other status changes, this write triggers another reconcile. The call blocks.
 
-        If the write fails, it gets a backoff, during which further calls of this method do nothing. The delays are the
-        same as for a rejected child (see ``check`` of `apply_children`).
+        If the write fails, further calls of this method do nothing until a backoff has passed. The backoff starts at
+        1 s and doubles up to one minute, as for a rejected child (see ``check`` of `apply_children`).
 
         :param update: receives a copy of the object and sets its status. After a conflict, the function is called
             again with the latest version of the object, as in client-go's ``RetryOnConflict``

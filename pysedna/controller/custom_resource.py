@@ -106,8 +106,8 @@ class Status(msgspec.Struct, kw_only=True, rename="camel"):
         is_same = index < len(self.conditions) and self.conditions[index].status == text
         since = self.conditions[index].last_transition_time if is_same else None
         new = Condition(type=type, status=text, reason=reason, message=message_of(message), last_transition_time=since)
-        # Keep the other `Condition` objects instead of copying them. The reconciler compares object identity to find
-        # out which conditions the reconcile function has set.
+        # Do not copy the `Condition` objects of the other types. The reconciler compares object identity to find out
+        # which conditions the reconcile function has set.
         self.conditions = [*self.conditions[:index], new, *self.conditions[index + 1 :]]
 
 

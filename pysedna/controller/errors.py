@@ -89,7 +89,7 @@ class DuplicateName(ControllerError):
 
 
 class ManagerStopped(ControllerError):
-    """The manager is stopping or has already been run, so nothing can be added to it and it cannot be run again."""
+    """Something was added to a manager, or `run` was called, although the manager is stopping or has already run."""
 
 
 class AddressUnavailable(ControllerError):

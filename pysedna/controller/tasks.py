@@ -50,7 +50,7 @@ class TaskContext(Context):
         self._enqueue = enqueue
 
     def enqueue(self) -> None:
-        """Ask the manager's controllers for this kind to reconcile the task's object.
+        """Queue the task's object in each controller of the manager that reconciles the object's kind.
 
         This method is thread-safe, and never blocks.
         """
@@ -92,8 +92,8 @@ class _Task:
 class ObjectTasks:
     """Starts, restarts and stops the task of each object.
 
-    An instance has two roles. It is the `Handler` that the tasks' controller calls for each key, and it is a runnable
-    that ends all tasks on shutdown.
+    An instance has two roles. As a `Handler`, it is called for each key by the controller that manages the tasks. As a
+    runnable of the manager, it ends all tasks on shutdown.
 
     :param queue: the work queue of the controller that manages the tasks
     :param reconcile: queues a key for the other controllers of the kind

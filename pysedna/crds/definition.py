@@ -70,9 +70,9 @@ def crd(
         `spec`. The name of the class is the name of the kind, unless the class has an attribute `kind`. If the class
         has no `status` field, any status is allowed
     :param api_version: "group/version"; by default the `api_version` of the class
-    :param versions: the other versions to serve; `type_` is the storage version. Each entry is either a class, which
-        gets the same columns and scale as `type_`, or the result of calling `crd` on a class. If the schemas of the
-        versions differ, see `Manager.conversion`
+    :param versions: the other versions to serve; `type_` is the storage version. Each entry is either a class, or the
+        result of calling `crd` on a class. An entry that is a class uses the `columns` and `scale` arguments of this
+        call. If the schemas of the versions differ, see `Manager.conversion`
     :param plural: the plural name in lower case; by default the English plural of the kind
     :param short_names: abbreviations for kubectl
     :param categories: groups of kinds for `kubectl get`, such as "all"

@@ -61,7 +61,8 @@ def _reject_tuples(hint: Any, path: str, seen: dict[int, object]) -> None:
     origin, arguments = get_origin(hint), getattr(hint, "__args__", ())
     if id(hint) in seen or origin is ClassVar:
         return
-    # `seen` is keyed by id, because a hint might be unhashable. Storing the hint keeps Python from reusing its id.
+    # The dict `seen` holds the type hints that were already checked. It is keyed by `id(hint)`, because a hint might be
+    # unhashable. Storing the hint as the value keeps it alive, so that Python cannot give its id to another object.
     seen[id(hint)] = hint
     if origin is tuple and hasattr(hint, "__args__") and ... not in arguments:
         raise TypeError(f"{path}: {_NO_TUPLES}")

@@ -16,7 +16,10 @@ from functools import lru_cache
 from typing import Any
 
 SEPARATORS = r"\p{Z}"
-"""The RE2 class of Unicode spaces. `for_server` adds it to some patterns, and Python's `re` cannot parse it."""
+"""The RE2 character class of Unicode spaces, which the function `for_server` adds to some patterns.
+
+Python's `re` module cannot parse this character class.
+"""
 
 _SPACES = rf"\s\v\x1c-\x1f\x85{SEPARATORS}"  # what \s means to Python
 _TOKEN = re.compile(

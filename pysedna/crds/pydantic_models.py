@@ -18,7 +18,8 @@ from pysedna.crds.descriptions import field_descriptions
 from pysedna.crds.formats import FORMATS
 from pysedna.crds.patterns import for_server
 
-# Temporary keys that `_Generator` adds to a schema. They are handled in `_inline`, which knows the path of the field.
+# Temporary keys that the class `_Generator` adds to a schema. The keys are handled later by the function `_inline`,
+# because that function knows the path of the field.
 _PROBLEM = "x-problem"  # marks a part that cannot be expressed as a schema
 _ENGINE = "x-regex-engine"  # names the regex engine with which pydantic checks a string's pattern
 _LIMITS = {"ge", "gt", "le", "lt", "now_op"}
@@ -31,7 +32,7 @@ def json_schema(model: type[BaseModel]) -> Json:
 
 
 class _Generator(GenerateJsonSchema):
-    """A schema generator that keeps some details. pydantic normally leaves these details out of its schemas."""
+    """A schema generator that keeps some details which pydantic normally leaves out of its schemas."""
 
     def handle_invalid_for_json_schema(self, schema: Any, error_info: str) -> Json:
         return {_PROBLEM: error_info}

@@ -87,7 +87,7 @@ def unobserved_status(root: Json) -> Json | None:
         # A CEL rule might apply to the status, and only the API server can evaluate the rule. A default that violated
         # the rule would make the API server reject the CRD or every update, so set no default.
         return None
-    for generation in (-1, 0):  # both are below the generation of a new object, which is 1
+    for generation in (-1, 0):  # both values are less than 1, which is the generation of a new object
         default = {**status.get("default", {}), "observedGeneration": generation}
         if _is_valid(generation, field) and _is_valid(default, status):
             return default
@@ -116,7 +116,8 @@ def _merge_choices(choices: list[Json], path: str) -> Json:
         case [{"type": "integer", **first}, {"type": "number", **second}] if first == second:
             return {"type": "number", **first}
         case [{"type": "integer", **first}, {"type": "string", **second}]:
-            # The remaining keywords can be merged, because each of them applies only to integers or only to strings.
+            # The other keywords of the integer schema and the string schema can be merged into one schema, because each
+            # of these keywords applies only to integers or only to strings.
             if not {*first, *second} & {"enum", "format", _RULES}:
                 return {_INT_OR_STRING: True, **first, **second}
     raise TypeError(f"{path}: a structural schema does not allow a union of several types, except int | str")

@@ -28,9 +28,9 @@ from pysedna.testing.apiserver.store.naming import subdomain_problem
 
 FieldErrors = Iterator[tuple[str, str]]
 """Pairs of a field path and a message that says what is wrong with the field."""
-# API server errors that contain one of these texts are not reported as mistakes. `UNCHECKED.message` only says that
-# some rules were not checked. The other texts mean that the in-memory API server, which checks the manifests, lacks a
-# feature or a CEL library that a real API server has.
+# API server errors that contain one of these texts are not reported as mistakes. The text `UNCHECKED.message` only says
+# that some CEL validation rules were not checked. The other texts mean that the in-memory API server, which checks the
+# manifests, lacks a feature or a CEL library that a real API server has.
 _NOT_MISTAKES = (UNCHECKED.message, "by the embedded cluster", "need a real API server", "undeclared reference")
 
 

@@ -27,8 +27,8 @@ T = TypeVar("T")
 _log = logging.getLogger(__name__)
 _MAX_PENDING = 100  # the number of reports that may wait to be sent
 _REQUEST_TIMEOUT = 10.0  # seconds
-# How many seconds `Reporter.close` waits by default. The first timeout applies if the result of a stage has not been
-# sent yet, and the second timeout applies otherwise.
+# How many seconds `Reporter.close` waits by default for unsent reports. `_RESULT_TIMEOUT` applies if the result of a
+# stage has not been sent yet, and `_PROGRESS_TIMEOUT` applies otherwise.
 _RESULT_TIMEOUT, _PROGRESS_TIMEOUT = 60.0, 5.0
 
 

@@ -1,7 +1,7 @@
 """Decides which connections a server closes to stay within its limits. This module uses no I/O and no clock.
 
-If a full server simply turned new clients away, a few clients that send nothing could block it. So the server evicts
-the connections that have kept it waiting the longest, and the connections that use the most memory. Legitimate
+If a full server simply turned new clients away, a few clients that send nothing could block the server. So the server
+evicts the connections on which it has waited the longest, and the connections that use the most memory. Legitimate
 requests, such as health probes and admission reviews, are quick and small, so they are rarely affected.
 
 A connection is called *waiting* if it is neither active nor idle, that is, in the phase RECEIVING, QUEUED or SENDING.
@@ -32,24 +32,24 @@ class Limits:
     body_bytes: int = 0
     """The maximum size of one request body."""
     request_seconds: float = 10.0
-    """The time allowed for the TLS handshake, the request headers and the body together.
+    """The seconds allowed for the TLS handshake, the request headers and the body together.
 
-    The client gets the same time again to read a small response.
+    A client also gets `request_seconds` seconds to read a small response.
     """
     idle_seconds: float = 120.0
-    """The time that a connection may stay idle between requests.
+    """The seconds that a connection may stay idle between requests.
 
-    Go clients close idle connections after 90 s. They do not retry a POST if the server closes the connection first,
-    so the default is longer than that.
+    Go clients close idle connections after 90 seconds. These clients do not retry a POST if the server closes the
+    connection first, so the default is longer than 90 seconds.
     """
     waiting: int = 512
     """The maximum number of waiting connections: those in the phases RECEIVING, QUEUED and SENDING."""
     grace_seconds: float = 1.0
-    """How long a connection that is neither active nor idle is safe from being closed to make room for a new one.
+    """The seconds for which a connection that is neither active nor idle is safe from eviction by a new connection.
 
-    This grace period lets a burst of legitimate clients be served in turn. After the server has closed a connection to
-    make room, it shortens the grace period to a tenth for a while. This keeps the listen queue moving during a flood of
-    connections.
+    This grace period lets a burst of legitimate clients be served in turn. After the server has evicted a connection to
+    make room for a new connection, the server temporarily uses only a tenth of `grace_seconds`. The shorter grace
+    period keeps the listen queue moving during a flood of connections.
     """
 
 

@@ -36,7 +36,10 @@ from workqueue.fork import after_fork, disown_socket
 from workqueue.rate_limiters import BucketRateLimiter
 
 Handler = Callable[[web.BaseRequest, bytes], Awaitable[web.StreamResponse]]
-"""A function that answers a request, given its body. The server may cancel the handler until it calls `activate`."""
+"""A function that answers a request, given the request's body.
+
+The server may cancel a handler, unless the handler has marked its request as being handled by calling `activate()`.
+"""
 
 _POLL = 0.01  # seconds between checks while the server is full or is stopping
 # When memory is short, the server pauses reading a large body for at most this many seconds. The pause is limited,
@@ -77,7 +80,8 @@ async def messages(websocket: web.WebSocketResponse) -> AsyncIterator[WSMessage]
         yield message
         payload = message.data.encode() if isinstance(message.data, str) else message.data
         if isinstance(payload, bytes | bytearray):
-            connection.release(len(payload) + (6 if len(payload) < 126 else 14))  # with the header, see RFC 6455, 5.2
+            # Also release the bytes of the WebSocket frame header (RFC 6455, section 5.2).
+            connection.release(len(payload) + (6 if len(payload) < 126 else 14))
 
 
 def text_error(status: int, message: str) -> web.Response:
@@ -92,8 +96,8 @@ class HttpServer:
     :param tls: returns the TLS context for a new connection
     :param error_response: takes a status and a message, and builds the response for a request that exceeds a limit
     :param on_stop: called on the event loop after the server has stopped listening; use it to end streaming responses
-    :param cancel_active: whether a handler is cancelled when its client disconnects, even after the handler has called
-        `activate`. Before that call, a disconnect always cancels the handler
+    :param cancel_active: whether a handler is cancelled when its client disconnects, even after the handler has marked
+        its request as being handled by calling `activate()`. Before that call, a disconnect always cancels the handler
     """
 
     def __init__(
@@ -408,8 +412,8 @@ class _Connection(asyncio.Protocol):
             self.pipelines = True
             return
         elif phase is Phase.SENDING and self._request is None:
-            # Ignore the rest of a rejected request, but keep the connection open. If we closed it while the client is
-            # still sending, the client might never see our error response.
+            # Ignore the rest of a rejected request, but keep the connection open. If we closed the connection while the
+            # client is still sending, the client might never see our error response.
             return
         body = self._body
         self._charge(len(data) if body else _HEADER_COPIES * len(data) + _LINE_COST * data.count(b"\r\n"))

@@ -190,7 +190,8 @@ def _may_have_created(apply: Request, response: bytes) -> bool:
     """Return whether a server-side apply request may have created its object.
 
     The status code would show whether the object was created, but a `Backend` does not return the status code. This
-    function therefore assumes a creation if the response lists no field manager other than the one in the request.
+    function therefore assumes that the object was created if the request's field manager is the only field manager
+    that the response lists.
     """
     managers = {entry.get("manager") for entry in _metadata(response).get("managedFields") or ()}
     return not apply.subresource and managers <= {apply.query.get("fieldManager")}

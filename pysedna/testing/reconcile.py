@@ -38,7 +38,7 @@ def reconcile_once(
     :param name: the name of the controller, if `setup` adds several controllers
     :param cascade: pretend that the operator was running when the object was deleted, and therefore knows that the
         deletion cascades to the children. Without this option, the operator does not know the deletion policy, and
-        keeps the children that are outside the object's namespace
+        therefore does not delete children that are outside the namespace of the deleted object
     :param lifespans: replacements for functions that were added with `Manager.lifespan`. Each key is such a function,
         which is then not run. Its value is used in place of the resource that the function would provide
     :param rbac: check the requests against `pysedna.controller.Manager.permissions`

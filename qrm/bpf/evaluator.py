@@ -39,8 +39,8 @@ def attach_evaluator(priorities: HashMap) -> BpfObject:
 
     The program stays attached until the returned object is closed.
 
-    :raises BpfError: the kernel has no hook or rejects the program. The error is also raised if another program already
-        uses the map, but only a process with CAP_SYS_ADMIN can detect that case.
+    :raises BpfError: the kernel lacks the hook `bpf_oom_evaluate_task` or rejects the program. The error is also raised
+        if another BPF program already uses the map, but only a process with CAP_SYS_ADMIN can detect that case.
     """
     if others := users(priorities):
         raise BpfError(errno.EBUSY, f"attach to {HOOK}: the program {others[0]!r} uses the map already")

@@ -120,7 +120,7 @@ register_init = _registry.register
 
 @dataclass(frozen=True, slots=True)
 class MapStatus:
-    """Says whether the map is available, whether its BPF program is attached, and otherwise why not."""
+    """The state of the map of priorities and of its BPF program, with the reason if either is unavailable."""
 
     source: str = ""
     """The name of the registered function or object file that provided the map; empty if there is no map."""
@@ -133,10 +133,10 @@ class MapStatus:
 class MapInitializer:
     """Provides the BPF map of priorities.
 
-    `start` returns immediately, and `current` raises `BpfError` until the map is available.
+    The method `start` returns immediately. Until the map is available, the method `current` raises `BpfError`.
 
-    Call `current` and `close` from one thread at a time. Both methods may close a map that an earlier call of `current`
-    returned.
+    Call the methods `current` and `close` from one thread at a time. Both methods may close a map that an earlier call
+    of `current` returned.
 
     :param config: where the map is pinned, and its size; None for the defaults
     :param registry: the functions and object files that may provide the map
@@ -179,7 +179,7 @@ class MapInitializer:
     def current(self) -> HashMap:
         """Return the pinned map without blocking.
 
-        If the pin has been replaced since the last call, the new map is returned.
+        If a different map has been pinned at the configured path since the last call, the new map is returned.
 
         :raises BpfError: there is no map (yet); the message says why
         """
@@ -254,7 +254,7 @@ class MapInitializer:
             self._attach = attach or self._default_attach
             with self._lock:
                 self._map, self._source = found, name
-                if self._stopped:  # `close` gave up waiting for this thread, so clean up here
+                if self._stopped:  # the `close` method has stopped waiting for this thread, so clean up here
                     self._drop()
             _log.info("the BPF map at %s comes from the source %r", self.config.path, name)
             return
@@ -282,9 +282,9 @@ class MapInitializer:
     def _use_map(self) -> None:
         """Attach the BPF program that reads the pinned map. Attaching is tried only once for each map."""
         try:
-            # Open a second handle instead of using `self._map`, which `current` might close in another thread.
+            # Open the map again instead of using `self._map`, which the `current` method might close in another thread.
             pinned = HashMap.open_pinned(self.config.path)
-        except BpfError:  # `current` handles a missing or unusable pin
+        except BpfError:  # the pinned file is missing or unusable; the `current` method handles both cases
             return
         with pinned:
             if pinned.id == self._program_map:
@@ -300,7 +300,7 @@ class MapInitializer:
                 return
         with self._lock:
             self._program, self._program_problem = program, ""
-            if self._stopped:  # `close` gave up waiting for this thread, so clean up here
+            if self._stopped:  # the `close` method has stopped waiting for this thread, so clean up here
                 self._detach()
 
     def _drop(self) -> None:

@@ -70,7 +70,7 @@ class KillObserver:
         except OSError as error:
             try:
                 self._log = _SystemLog() if self._ring else None
-            except OSError:  # report the error from /dev/kmsg, which is more useful
+            except OSError:  # syslog(2) failed too; report the earlier, more useful error from opening /dev/kmsg
                 self._log = None
             if self._log is None:
                 self.problems += (f"no kernel log: {error}",)
@@ -114,7 +114,7 @@ class KillObserver:
         return kills
 
     def close(self) -> None:
-        """Detach the program and free all resources."""
+        """Detach the BPF program that reports kills, and free all resources."""
         for source in (self._ring, self._log):
             if source:
                 source.close()
@@ -128,7 +128,7 @@ class KillObserver:
 
 
 class _Ring:
-    """The BPF program and its ring buffer. Needs libbpf, Linux 5.8 with BTF, CAP_BPF and CAP_PERFMON."""
+    """The kill-reporting BPF program and its ring buffer. Needs libbpf, Linux 5.8 with BTF, CAP_BPF and CAP_PERFMON."""
 
     _OBJECT = Path(__file__).with_name("kills.bpf.o")
     _RECORD = struct.Struct("QQ16s")  # must match `struct kill` in kills.bpf.c
@@ -189,7 +189,7 @@ class KillLog:
     def complete(self, kill: Kill) -> Kill:
         """Return `kill` with the details from the kernel log."""
         reason = self._reasons.get(kill.pid)
-        # If the command names differ, the log entry is about an earlier process that had the same process ID.
+        # If `reason` and `kill` have different command names, the log entry is about an earlier process with this PID.
         if reason is None or kill.command not in ("", reason.command):
             return kill
         return replace(reason, cgroup_id=kill.cgroup_id)

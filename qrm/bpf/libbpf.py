@@ -17,7 +17,7 @@ from typing import Any
 from qrm.errors import BpfError
 
 ENOTSUPP = 524
-"""A kernel-internal errno that libc does not define. It means that this type of map does not support the command."""
+"""A kernel-internal errno that libc does not define. It means that a map's type does not support a BPF command."""
 
 ON_RECORD = ctypes.CFUNCTYPE(c_int, c_void_p, c_void_p, c_size_t)
 """The ctypes equivalent of libbpf's callback type `ring_buffer_sample_fn`."""

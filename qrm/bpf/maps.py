@@ -212,7 +212,7 @@ class HashMap:
 
         This takes a single system call. Before Linux 5.6, the entries are written one by one.
 
-        If this method raises, the first entries may already have been written.
+        If this method raises, some of the entries may already have been written.
 
         :param entries: values by key; other entries of the map are kept
         """
@@ -268,8 +268,8 @@ class HashMap:
     def _read_one_by_one(self) -> dict[int, int]:
         """Read all entries without batch operations, which do not exist before Linux 5.6.
 
-        If another process deletes the current key, the kernel restarts the iteration from the beginning. Such restarts
-        could go on forever, so this method limits the number of steps.
+        This method walks the map key by key. If another process deletes the key that the walk has reached, the kernel
+        restarts the walk from the beginning. Such restarts could go on forever, so the number of steps is limited.
         """
         found: dict[int, int] = {}
         previous, key = None, _KEY.scalar()

@@ -43,7 +43,7 @@ class BpfObject:
             self._undo = undo.pop_all()
 
     def attach(self) -> None:
-        """Attach each program to the hook in the program's section name. If attaching fails, close this object."""
+        """Attach each program to the kernel hook that its ELF section names. If attaching fails, close this object."""
         try:
             for name, program in self._programs().items():
                 link = call("bpf_program__attach", program, attempt=f"attach the program {name!r} of {self._path.name}")
@@ -90,8 +90,8 @@ class BpfObject:
         if (key, value) != (existing.key_size, existing.value_size):  # libbpf does not check this
             expected = f"keys of {existing.key_size} and values of {existing.value_size} bytes"
             raise BpfError(errno.EINVAL, f"{attempt}: expected {expected}, found {key} and {value}")
-        # Clear the pin path. If the map is declared with LIBBPF_PIN_BY_NAME, libbpf would otherwise use the map at that
-        # path instead of `existing`.
+        # Clear the path at which libbpf would look for a pinned map. If the object file declares the map with
+        # LIBBPF_PIN_BY_NAME, libbpf would otherwise use the map pinned at that path instead of the caller's map.
         call("bpf_map__set_pin_path", defined, None, attempt=attempt)
         call("bpf_map__reuse_fd", defined, existing.fileno(), attempt=attempt)
 

@@ -13,7 +13,7 @@ _ATTEMPTS = 500
 
 
 def main() -> None:
-    """Wait for the end of the standard input, then kill the processes and remove the directories."""
+    """Wait until the standard input is closed, then remove the cgroup `sys.argv[1]` and kill its processes."""
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)
     sys.stdin.read()

@@ -1,9 +1,9 @@
 """The agent of the demo, as a process: `python -m qrm.demo.map_agent PODS_FILE PIN CGROUP`.
 
 This script runs the same `Agent` as `pysedna qrm --backend map`. Two differences keep the script from affecting the
-machine. First, it looks for containers only below CGROUP. Second, it attaches no BPF program, so the kernel ignores its
-map. The script prints "ready" once the map contains the priorities of the pods, and runs until its standard input is
-closed.
+machine. First, the agent looks for containers only below the cgroup given as the argument CGROUP. Second, the agent
+attaches no BPF program, so the kernel ignores the BPF map of priorities. The script prints "ready" once that map
+contains the priorities of the pods, and runs until its standard input is closed.
 """
 
 from __future__ import annotations

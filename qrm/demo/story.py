@@ -33,7 +33,10 @@ hook bpf_oom_evaluate_task."""
 _ORDINALS = ("first", "second", "third", "last")
 _FRAME = 0.1
 _LARGEST_STEP = 10
-"""The most MiB that the program "web shop" allocates between two display updates. One kill frees more than this."""
+"""The most MiB that the program "web shop" allocates between two display updates.
+
+Killing any one of the demo's programs frees more memory than this amount.
+"""
 _TIMEOUT = 60.0
 
 
@@ -128,8 +131,9 @@ def _play(day: _Day, console: Console, seconds: float) -> None:
         end = time.monotonic() + _TIMEOUT
         while _SHOP not in killed and box.used(_SHOP) < _SHOP_NEEDS:
             view(_rows(day, box, killed), note)
-            # Let the shop program allocate only one step per display update. Otherwise the program would keep
-            # allocating while this process is paused, and could cause a second kill before `adjuster` has reacted.
+            # Let the shop program allocate only `step` MiB per display update. Otherwise the program would keep
+            # allocating while the demo process is paused. It could then cause a second OOM kill before the demo has
+            # updated the `oom_score_adj` values in response to the first kill.
             if more := min(step, missing):
                 box.grow(_SHOP, more, _FRAME)
                 missing -= more

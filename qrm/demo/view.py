@@ -49,7 +49,7 @@ def live(console: Console, title: str, limit: int) -> Iterator[View]:
 
 @contextlib.contextmanager
 def plain(console: Console, title: str, _limit: int) -> Iterator[View]:
-    """Yield a view that prints plain text: each line of the note that is new, and then the programs' memory use."""
+    """Yield a view that prints plain text: the note's lines that were not printed yet, and the programs' memory use."""
     known: set[str] = set()
 
     def show(rows: Sequence[Row], note: str) -> None:

@@ -35,7 +35,7 @@ class EvictionKind(NamedTuple):
     by: str
     """Who evicted the pod: "agent" or "kubelet"."""
     in_order: bool
-    """False if a less important pod was still running. That pod should have been evicted instead."""
+    """False if a less important pod was still running, and should have been evicted instead."""
 
 
 class EvictionManager:
@@ -161,7 +161,8 @@ class EvictionManager:
                 hold = f"memory is low, but {choice.reason}"
             else:
                 self._evict(choice, pods, memory.available)
-                # Do not clear `_hold`, the last reason for waiting. Otherwise each retry would log that reason again.
+                # Return without clearing `_hold`, the last logged reason for postponing an eviction. Otherwise that
+                # reason would be logged again after each attempt to evict.
                 return
         if hold and hold != self._hold:
             _log.info("%s", hold)
@@ -180,7 +181,7 @@ class EvictionManager:
         return pods + [info for uid, info in deleted.items() if uid not in freed]
 
     def _check_access(self) -> None:
-        """Raise QrmError if the agent may not evict pods. This reveals a missing permission before memory is low."""
+        """Raise QrmError if the agent lacks permission to evict pods, so that this is noticed before memory is low."""
         if not self._allowed:
             action = {"verb": "create", "resource": "pods", "subresource": "eviction"}
             reviews = self._client.resource("authorization.k8s.io/v1", "SelfSubjectAccessReview")

@@ -1,8 +1,8 @@
 """`EvictionPolicy`: decides which pod the agent evicts when memory is low, and when it must wait. It does no I/O.
 
-There is only ever one candidate. The policy takes the pods with the lowest priority, and picks the pod that the kubelet
-would evict first. If this candidate cannot be evicted, the agent evicts nothing, and the kubelet protects the node as
-it would without the agent. The agent does not move on to the next pod, because tenants can block the eviction of their
+At any time, only one pod is a candidate for eviction. Among the pods with the lowest priority, the candidate is the pod
+that the kubelet would evict first. If this candidate cannot be evicted, the agent evicts nothing, and the kubelet
+protects the node as usual. The agent does not move on to the next pod, because tenants can block the eviction of their
 own pods, for example with a PodDisruptionBudget. Moving on would let a tenant redirect the eviction to another pod.
 """
 
@@ -24,13 +24,13 @@ an evicted pod almost no grace period.
 """
 
 WINDOW_SECONDS = 300.0
-"""How long an eviction is remembered. This equals the time that the kubelet takes to clear MemoryPressure."""
+"""How many seconds an eviction is remembered. The kubelet takes equally long to clear the MemoryPressure condition."""
 
 MAX_EVICTIONS = 5
 """The maximum number of evictions within `WINDOW_SECONDS`."""
 
 RETRY_SECONDS = 10.0
-"""The time before a rejected eviction is tried again."""
+"""The seconds to wait before a rejected eviction is tried again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,12 +46,12 @@ class _Eviction:
     controller: tuple[str, str]
     """The namespace and the UID of the evicted pod's controller.
 
-    The UID alone would not be enough, because a pod in another namespace can put the same UID into its owner reference.
+    The UID alone would not be enough, because a pod in another namespace could name this UID in its owner reference.
     """
     present: frozenset[str]
     """The UIDs of the pods that were on the node at the time of the eviction.
 
-    A pod that has the same controller but is not in this set counts as a replacement for the evicted pod.
+    A pod counts as a replacement for the evicted pod if both have the same controller and its UID is not in this set.
     """
 
 
@@ -107,8 +107,8 @@ class EvictionPolicy:
         """Return the reason why a pod cannot be evicted now, or "" if it can be evicted."""
         if info.critical:
             return "is critical or static"
-        # If a terminating pod's grace period exceeds GRACE_SECONDS, evicting the pod still helps, because the eviction
-        # shortens that period.
+        # A pod that is already terminating is still worth evicting if its grace period exceeds GRACE_SECONDS, because
+        # the eviction shortens the grace period.
         if info.terminating and info.grace_seconds <= GRACE_SECONDS:
             return "is already terminating"
         if now - self._rejected_at.get(info.pod.uid, -math.inf) < RETRY_SECONDS:

@@ -65,8 +65,8 @@ class PodInfo:
     def estimated(self) -> Self:
         """Return a copy that describes the pod as running and as using exactly the memory that it requests.
 
-        A pod without a memory request is assumed to use one byte. It then counts as exceeding its request, as any real
-        pod without a request does.
+        A pod without a memory request is assumed to use one byte. The pod then counts as using more memory than it
+        requests, which is true of every running pod that requests no memory.
         """
         return replace(self, running=True, used=self.request or 1)
 

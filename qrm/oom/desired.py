@@ -32,9 +32,9 @@ class Diff:
     write: dict[int, int]
     """The entries to write, ordered from the highest priority to the lowest."""
     missed: frozenset[int]
-    """The cgroup IDs whose entries are no longer desired, but stay in the map until the next call of `diff`.
+    """The cgroup IDs whose map entries are no longer desired, but are not removed yet.
 
-    Pass this set to the next call of `diff`, which removes the entries if they are still not desired.
+    Pass this set to the next call of the function `diff`, which removes the entries if they are still not desired.
     """
     left_out: dict[int, int]
     """The desired entries that do not fit into the map. They are the entries with the lowest priorities."""

@@ -5,14 +5,14 @@ The kernel kills the process with the most points. A process gets points for the
 than any process with the value 0, no matter how much memory the latter uses.
 
 The containers with the lowest priority are called the next victims. Their `oom_score_adj` values are all raised by the
-same amount. The amount is chosen so that, in at least one victim, every process has a value 1000 above the values in
-all other pods. When that victim is gone, the values of the remaining victims are raised further. When all victims are
-gone, the containers with the next higher priority become the victims.
+same amount. The amount is chosen so that at least one victim's processes all have an `oom_score_adj` that is 1000
+higher than that of any other pod. When that victim is gone, the values of the remaining victims are raised further.
+When all victims are gone, the containers with the next higher priority become the victims.
 
 A native value is the `oom_score_adj` that a process would have without this package. Only the lowest native value in a
-container determines how far the container's values are raised. The node has granted that value, and a process cannot go
-below it. A higher value cannot be trusted, because the tenant chose it. Such a value might belong to a process that the
-OOM killer skips, such as a child between `vfork` and `exec`.
+container determines how far the container's values are raised. The node has assigned that lowest value, and a process
+cannot go below it. A higher native value cannot be trusted, because the tenant chose it. For example, the tenant might
+give a high value to a process that the OOM killer skips, such as a child between `vfork` and `exec`.
 
 The calculation does not depend on memory usage. So the order of kills stays the same no matter which memory limit is
 reached, or how much a container grows.
@@ -119,14 +119,14 @@ def adjustments(
     A container that is not in the result keeps its original value, `Container.native`. A container is left out if its
     `priority_applies` is false, or if all containers have the same priority.
 
-    The values of all containers with the lowest priority are shifted by the same amount. The containers of each other
-    pod also share one shift. Within each of these groups, the kernel therefore kills in the same order as it would
-    without priorities.
+    The `oom_score_adj` values are shifted in groups. The containers with the lowest priority form one group, and the
+    containers of each remaining pod form another. All values in a group are shifted by the same amount, so within a
+    group the kernel kills in the same order as it would without priorities.
 
     :param starting: the priorities of pods that might start a container at any moment. Such a pod might also stay
-        pending, so it never changes the order of the running containers. It matters only if all running containers have
-        the same priority and the starting pod has a lower priority. The values of the running containers are then
-        lowered before the pod starts.
+        pending, so it never changes the order of the running containers. A starting pod matters only if all running
+        containers have the same priority and the starting pod has a lower priority. The `oom_score_adj` values of the
+        running containers are then lowered before the pod starts.
     :param floor: a container's `oom_score_adj` is not lowered below this value
     """
     ordered = [container for container in containers if container.priority_applies]
@@ -139,10 +139,10 @@ def adjustments(
             pods.setdefault(container.uid or container.name, []).append(container)
     spans = {uid: (min(each.native for each in pod), max(each.highest for each in pod)) for uid, pod in pods.items()}
 
-    # `victims` are the containers with the lowest priority. Some of their processes might have raised their own
-    # `oom_score_adj`, and must stay above the other processes of their container. To leave room for them, raise the
-    # victims' values only to 1000 - `room`. The values of all other pods must then drop by `room` too, but not below
-    # `floor`.
+    # `victims` are the containers with the lowest priority. A process in a victim might have raised its own
+    # `oom_score_adj`, and its value must stay above the values of the container's other processes. So raise the
+    # victims' values only to 1000 - `room`, where `room` is the headroom kept for such processes. To keep the distance
+    # to the victims, the values of all other pods must then drop by `room` too, but not below the minimum, `floor`.
     granted = max((container.native for container in victims), default=0)
     desired_room = max((container.highest for container in victims), default=0) - granted
     room = max(0, min(desired_room, *(low - high - min(low, floor) for low, high in spans.values())))
@@ -161,7 +161,7 @@ def process_adjustments(natives: Iterable[int], value: int, ceiling: int = HIGHE
     A container can give its processes different values to tell the kernel which to kill first, as PostgreSQL does. To
     preserve that order, the lowest original value in `natives` becomes `value`, and the higher values are shifted by
     the same amount, up to `ceiling`. If several values would reach `ceiling`, the highest few become `ceiling`,
-    `ceiling - 1` and so on. Keeping them distinct makes it possible to restore the original values later.
+    `ceiling - 1` and so on. The new values are kept distinct so that each can later be mapped back to its original.
     """
     descending = sorted(set(natives), reverse=True)
     shift = value - min(descending, default=value)

@@ -25,8 +25,8 @@ NATIVE = "user.qrm.oom_score_adj"
 
 The attribute contains {current `oom_score_adj`: original `oom_score_adj`} as JSON. It exists as long as the container
 does, so it survives a restart of the agent. The mapping is not keyed by process ID, because a new child process
-inherits its parent's changed value, and the child's value must be restored too. `native_values` describes what happens
-to a value that is not in the mapping.
+inherits its parent's changed value, and the child's value must be restored too. The function `native_values` describes
+what happens to an `oom_score_adj` that is not in the mapping.
 """
 
 
@@ -42,7 +42,8 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
     cgroups = finder.find(container for pod in pods for container in pod.containers.values())
     found, hidden = [], 0
     for pod in pods:
-        # `StartWatcher.complete` does not know a container's name, and uses the ID instead. Do not display such names.
+        # A container that has just started may be listed under its ID, because `StartWatcher.complete` does not know
+        # its name. Leave such IDs out of the names to display.
         names = {name for name, container in pod.containers.items() if name != container}
         paths = {cgroups[container]: name for name, container in pod.containers.items() if container in cgroups}
         for path in (*paths, *finder.unlisted(pod)):
@@ -81,9 +82,9 @@ def native_values(stored: Mapping[int, int], scores: Mapping[int, int]) -> dict[
     """Return {process ID: the `oom_score_adj` that the process would have without the agent}.
 
     If a process's current value is not in `stored`, this function assumes that the process chose the value itself, and
-    returns the value unchanged. The exception is a value below the one that the node has granted to the container. A
-    process can get such a low value only after the agent has lowered the container's value, so the granted value is
-    returned instead.
+    returns the value unchanged. The exception is a current value below the container's original `oom_score_adj`, which
+    the node assigned. A process can get such a low value only because the agent has lowered the container's value, so
+    the container's original value is returned instead.
 
     :param stored: {current value: original value}, as `stored_natives` returns it for the container
     :param scores: {process ID: current value}
@@ -129,8 +130,8 @@ def is_init(pid: int, others: Iterable[int]) -> bool:
     """Return whether `pid` is a container's init process, so that its exit also ends the processes in `others`.
 
     A container might run another container inside itself. The result is False for the init process of such an inner
-    container. This function recognises that process in two ways: its PID namespace is nested more deeply, or some of
-    the processes in `others` are outside its PID namespace.
+    container. Such an inner init process is recognised in two ways: its PID namespace is nested more deeply than a
+    normal container's, or some of the processes in `others` are outside its PID namespace.
     """
     inside = namespace_ids(pid)
     if len(inside) != 2 or inside[-1] != "1":

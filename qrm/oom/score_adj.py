@@ -33,7 +33,7 @@ logger = logging.getLogger(__name__)
 _PASSES = 5
 
 _DYING_SECONDS = 2.0
-"""When a container seems to have ended, its processes count as exiting for this long, even without a SIGKILL."""
+"""For how many seconds the processes of a container that seems to have ended count as exiting, even without SIGKILL."""
 
 _AT_ONCE = 32
 """How many processes per container the adjuster reads or changes right after a kill or an `exec`.
@@ -52,8 +52,9 @@ class ScoreAdjuster:
 
     The adjuster must run in the host's PID namespace, and needs write access to the host's cgroups. If the container
     runtime has CAP_SYS_RESOURCE, as it does on every real node, the adjuster needs that capability too. Without the
-    capability, the adjuster can still raise the `oom_score_adj` of the containers that should be killed first. But it
-    cannot protect the other containers by lowering their values. The attribute `rejected` lists these containers.
+    capability, the adjuster can still raise the `oom_score_adj` of the containers that should be killed first. But the
+    adjuster then cannot lower the `oom_score_adj` of the more important containers to protect them. The attribute
+    `rejected` lists these unprotected containers.
 
     :param root: where the hierarchy of the memory controller is mounted (`qrm.cgroups.hierarchies`)
     """
@@ -62,8 +63,8 @@ class ScoreAdjuster:
         self.containers: tuple[Container, ...] = ()
         """The running containers.
 
-        `on_kills` removes the containers that have ended. `qrm.oom.verdict.judge` needs those containers too, so read
-        this attribute for `judge` before you call `on_kills`.
+        The method `on_kills` removes the containers that a kill has ended. The function `qrm.oom.verdict.judge`, which
+        analyses a kill, needs the ended containers too. So read this attribute for `judge` before you call `on_kills`.
         """
         self.rejected: set[str] = set()
         """The names of the containers whose `oom_score_adj` could not be lowered for lack of CAP_SYS_RESOURCE."""
@@ -110,16 +111,16 @@ class ScoreAdjuster:
         with self._lock:
             self._remember_dying(killed)
             hit = [container for container in self.containers if not container.processes.keys().isdisjoint(killed)]
-            # If `hit` is empty, the killed process started after the last sync, so its container is unknown. In that
-            # case, check whether one of the lowest-priority containers has ended.
+            # If no known container has a killed process (`hit` is empty), the process started after the last sync. In
+            # that case, check whether one of the lowest-priority containers has ended.
             ended = {container for container in hit or self._victims if self._ends_with(container, killed)}
             if not ended:
                 return
             self._changes += 1
             self.containers = tuple(container for container in self.containers if container not in ended)
             before = self._values
-            # If some of the remaining containers have a lower priority than the rest, raise their `oom_score_adj` and
-            # change nothing else. The next kill can come at any moment, so there is no time to lower the other values.
+            # If the remaining containers differ in priority, only raise the `oom_score_adj` of the lowest-priority
+            # containers. The next kill can come at any moment, so there is no time to lower the values of the rest.
             self._plan(0 if next_victims(self.containers) else self._floor)
             if self._victims:
                 self._values |= {each: before[each] for each in self._values.keys() - self._victims if each in before}
@@ -177,8 +178,9 @@ class ScoreAdjuster:
         self._starting = {pod.uid: pod.priority for pod in pods if pod.starting}
         present = {container.cgroup for container in self.containers}
         left = [container for container in before if container.cgroup not in present]
-        # The `oom_score_adj` values of the containers in `just_read` are not read again. Do not put new containers
-        # there, because the runtime might still have been setting their values, for example for the pause process.
+        # For the containers passed as `just_read`, `_plan_and_apply` reuses the `oom_score_adj` values that this sync
+        # has read. Leave out new containers, because the runtime might still have been setting their values during
+        # that read, for example for the pause process.
         self._plan_and_apply(left, just_read=set(found).intersection(before))
         if self.rejected and not rejected:
             logger.warning(
@@ -202,8 +204,8 @@ class ScoreAdjuster:
         try:
             self._apply([*self.containers, *left], just_read=just_read)
         finally:
-            # The values for the lowest-priority containers assume that we can lower the values of the other containers.
-            # If the kernel has rejected some of these writes, compute all values again without lowering any below 0.
+            # The planned `oom_score_adj` of the lowest-priority containers assumes that the values of all other
+            # containers can be lowered. If the kernel has rejected lowering a value, plan again with 0 as the minimum.
             if self.rejected and self._floor < 0:
                 self._floor, self.rejected = 0, set()
                 self._plan_and_apply(())
@@ -226,7 +228,7 @@ class ScoreAdjuster:
     def _apply(
         self, containers: Iterable[Container], *, just_read: Collection[Container] = (), urgent: bool = False
     ) -> None:
-        """Write the planned `oom_score_adj` of each process that has another value. Start with the next victims.
+        """Write the planned `oom_score_adj` to each process that lacks it, lowest-priority containers first.
 
         If writing fails for one container, the other containers are still updated, and the first error is then raised.
 
@@ -269,7 +271,7 @@ class ScoreAdjuster:
             values = process_adjustments({container.native, *chosen}, value, ceiling)
             # A process can lower its own `oom_score_adj`, but not below the value that a privileged process last wrote.
             # A process in a lowest-priority container might already have raised its own value to the planned value.
-            # Write the value once anyway, so that the process cannot lower it again.
+            # Write the planned value once anyway, so that the process cannot lower its `oom_score_adj` afterwards.
             pin = victim and container not in self._pinned
             if _rewrite(path, values, natives, scores, pin=pin, partly=partly):
                 if victim and not partly:

@@ -6,9 +6,10 @@ starts the container's program.
 
 `kubectl exec` and probes add a process to a running container. Usually the runtime does this by writing to
 `cgroup.procs`, and inotify reports the write. A moment later, the runtime might set the `oom_score_adj` of the new
-process, and so overwrite the agent's value. `StartWatcher.entered` therefore reports the container several times. On
-cgroup v2, runc 1.4 and newer add the process with CLONE_INTO_CGROUP instead. That causes no inotify event, so the
-process gets its priority only at the next sync.
+process, and so overwrite the value that the agent wrote. The method `StartWatcher.entered` therefore reports such a
+container several times, so that the agent writes its value again. On cgroup v2, runc 1.4 and newer add the process with
+CLONE_INTO_CGROUP instead of writing to `cgroup.procs`. That causes no inotify event, so the process gets its priority
+only at the agent's next sync.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from qrm.pods import Pod
 
 _POLL_SECONDS = 0.01
 _START_TIMEOUT_SECONDS = 30.0
-"""How long a new cgroup is polled. A container that starts later is detected through the status of its pod."""
+"""For how many seconds a new cgroup is polled. A container that starts later is detected through its pod's status."""
 
 _REPEATS = (0.0, 0.01, 0.02, 0.04, 0.08, 0.16, 0.32, 0.64, 1.28)
 """After a process has joined a container, `entered` reports the container after each of these delays, in seconds."""
@@ -123,9 +124,9 @@ class StartWatcher:
             offset += _EVENT.size + length
             if mask == _IN_MODIFY and watch in self._members:
                 path = self._members[watch]
-                # `entered` reports the container several times, after the delays in `_REPEATS`. Schedule these reports.
-                # If earlier reports are still scheduled, postpone the new ones, so that a flood of events cannot make
-                # the reports more frequent.
+                # A process has joined this container. Schedule the method `entered` to report the container once after
+                # each delay in `_REPEATS`. If earlier reports are still scheduled, postpone the new reports, so that a
+                # flood of inotify events cannot make the reports more frequent.
                 first = now + _POLL_SECONDS if path in self._due else now
                 self._due[path] = sorted([*self._due.get(path, ())[:1], *(first + delay for delay in _REPEATS)])
             else:
@@ -172,9 +173,9 @@ class StartWatcher:
 def _initial_score_adj(cgroup: str) -> int | None:
     """Return the `oom_score_adj` of a new container, or None if the runtime might not have set it yet.
 
-    When the runtime's helper process joins the cgroup, it still has the runtime's own `oom_score_adj`. The helper then
-    sets the container's value, and only afterwards creates a process in the container's PID namespace. This function
-    therefore reads the value only from a process in that namespace.
+    The container runtime starts a container through a helper process. When this helper joins the cgroup, it still has
+    the runtime's own `oom_score_adj`. The helper then sets the container's value, and only afterwards creates a process
+    in the container's PID namespace. This function therefore reads the value only from a process in that namespace.
     """
     inside = next((pid for pid in processes(cgroup) if len(namespace_ids(pid)) > 1), None)
     return None if inside is None else score_adjs([inside]).get(inside, EXEMPT)

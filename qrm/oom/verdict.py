@@ -31,8 +31,8 @@ def judge(kill: Kill, containers: Iterable[Container]) -> KillVerdict:
     """Return which container a kill hit, and whether a less important container should have been killed instead.
 
     `containers` are the containers that were running at the time of the kill. The kernel chooses only among the
-    containers below the cgroup whose memory limit was reached. If that cgroup (`kill.limit`) is unknown, the other
-    candidates are unknown too, and `KillVerdict.spared` is None.
+    containers below the cgroup whose memory limit was reached. If that cgroup (`kill.limit`) is unknown, we cannot tell
+    which other containers the kernel could have chosen, so `KillVerdict.spared` is None.
     """
     containers = list(containers)
     victim = _victim(kill, containers)
@@ -59,7 +59,7 @@ def _victim(kill: Kill, containers: Collection[Container]) -> Container | None:
     """Return the container that lost a process.
 
     The container is matched by cgroup ID, then by cgroup path, and only then by process ID. The process ID is the least
-    reliable, because another container may have reused it since the containers were read.
+    reliable, because a process in another container may have reused that ID since `containers` was collected.
     """
     by_cgroup_id = (
         container for container in containers if kill.cgroup_id is not None and kill.cgroup_id == container.cgroup_id

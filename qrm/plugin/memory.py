@@ -25,7 +25,7 @@ _MOST_SETS = 2**13
 
 @dataclass(frozen=True, slots=True)
 class Hint:
-    """A set of NUMA nodes on which a container fits. `preferred` is true if no smaller set would be large enough."""
+    """A set of NUMA nodes on which a container fits. `preferred` is true if it could not fit on fewer NUMA nodes."""
 
     nodes: tuple[int, ...]
     preferred: bool
@@ -94,7 +94,7 @@ class NodeMemory:
     def sizes(self, allocation: Allocation) -> dict[int, int]:
         """Return the bytes that are reserved for a container on each NUMA node to which it is bound.
 
-        A container that uses its NUMA nodes exclusively has all their allocatable memory.
+        If a container uses its NUMA nodes exclusively, all allocatable memory of these nodes is reserved for it.
         """
         if allocation.exclusive:
             return {node.id: node.allocatable for node in self.numa if node.id in allocation.nodes}
@@ -135,8 +135,8 @@ class NodeMemory:
         """Return a `NodeMemory` in which the container has the memory that it requests.
 
         An existing allocation is kept as long as it is large enough. In a pod that is bound to NUMA nodes, a sidecar
-        uses the NUMA nodes of the main container. If the sidecar's request arrives first, nothing is allocated yet, and
-        the resource manager repeats the request later.
+        uses the NUMA nodes of the main container. If the sidecar's request arrives before the main container's request,
+        nothing is allocated yet, and the resource manager repeats the sidecar's request later.
 
         :param hint: the NUMA nodes that the resource manager chose; ignored unless the placement is `Placement.BOUND`
         :raises InvalidRequest: the hint is missing or names an unknown NUMA node. The error is also raised if the hint

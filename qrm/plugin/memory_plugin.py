@@ -48,8 +48,8 @@ class MemoryPlugin:
     :param handlers: functions to call with the manager's requests
     :param ceilings: the highest priority in each namespace. A namespace's ceiling decides whether its pods may use the
         QoS level `system_cores`.
-    :param is_running: a function that returns whether the pod with a given UID still has cgroups. `sync` calls this
-        function, so that an outdated list of pods cannot make it free the memory of a running pod.
+    :param is_running: a function that returns whether the pod with a given UID still has cgroups. The method `sync`
+        calls this function, so that the plugin never frees a running pod's memory because of an outdated list of pods.
     """
 
     def __init__(
@@ -112,8 +112,8 @@ class MemoryPlugin:
         :param pods: all pods on the node, not only those that changed
         :raises OSError: the state file cannot be written
         """
-        # The kubelet does not identify a static pod by the UID of its mirror pod. It uses the value of the annotation
-        # MIRROR_KEY on the mirror pod.
+        # Allocations are stored under the UID by which the kubelet knows a pod. For a static pod, that UID is not the
+        # UID of the mirror pod, but the value of the mirror pod's annotation MIRROR_KEY.
         there = {pod.uid for pod in pods} | {pod.annotations.get(MIRROR_KEY) for pod in pods}
         now = time.monotonic()
         with self._lock:
@@ -121,7 +121,8 @@ class MemoryPlugin:
             self._missing = {uid: self._missing.get(uid, now) for uid in missing}
             gone = [uid for uid, since in self._missing.items() if now - since >= MISSING_FOR]
         running = set(filter(self._is_running, gone))
-        # `is_running` is slow, so do not call it again for the running pods until MISSING_FOR has passed once more.
+        # Checking whether a pod is running is slow. So restart the timer of the pods that turned out to be running,
+        # which delays their next check by MISSING_FOR seconds.
         self._missing |= dict.fromkeys(running, now)
         gone = [uid for uid in gone if uid not in running]
         if gone:

@@ -42,8 +42,8 @@ def placement_of(annotations: Mapping[str, str], *, ceiling: int = LAST) -> tupl
     """Return the placement of a pod's containers, and whether they use their NUMA nodes exclusively.
 
     The QoS level `system_cores` is privileged. The requests of its pods are not counted against the node's memory, and
-    these pods may use NUMA nodes to which other pods are bound. So a pod gets these privileges only if `ceiling` allows
-    it to have a priority of that level. Otherwise, a `system_cores` pod is placed like a `shared_cores` pod.
+    these pods may use NUMA nodes to which other pods are bound. So a pod gets these privileges only if `ceiling` is
+    high enough to allow a `system_cores` priority. Otherwise, a `system_cores` pod is placed like a `shared_cores` pod.
 
     :param ceiling: the highest priority that the pod may have
     :raises QrmError: the annotations are invalid, or ask for something that is not supported

@@ -60,7 +60,11 @@ class Registration:
         self._retry_at = -math.inf
 
     def next_step(self, now: float, socket: FileId | None, manager: FileId | None) -> Step:
-        """Return the next step. `socket` and `manager` are the IDs of the two socket files, or None if missing."""
+        """Return the next action that the plugin server should take.
+
+        `socket` identifies the plugin's socket file, and `manager` identifies the resource manager's socket file. Each
+        is None if its file does not exist.
+        """
         due = now >= self._retry_at
         if self._socket is None:
             return Step.SERVE if due else Step.WAIT

@@ -71,7 +71,7 @@ def _annotations(pod: Mapping[str, Any] | None) -> Mapping[str, str]:
 
 
 def _priority_annotations(pod: Mapping[str, Any] | None) -> tuple[str | None, str | None]:
-    """Return the values of the two annotations that the priority depends on."""
+    """Return the values of the pod's QoS level annotation and of its `memory_enhancement` annotation."""
     annotations = _annotations(pod)
     return annotations.get(LEVEL_KEY), annotations.get(ENHANCEMENT_KEY)
 

@@ -151,9 +151,9 @@ class QueueAdapter(ABC):
     def start_get(self, limit: int, timeout: float | None) -> Call[list[int] | None]:
         """Start a blocking `get` in the background, and return as soon as that call is waiting or has finished.
 
-        The call has the same result as `get`. If `timeout` seconds pass on the queue's clock first, the result is an
-        empty list. If `limit` is above 1, the call waits only for the first item, never for more items to fill the
-        batch.
+        The background call returns the same values as this adapter's `get` method. If no item becomes ready within
+        `timeout` seconds on the queue's clock, the result is an empty list. If `limit` is above 1, the call waits only
+        for the first item, never for more items to fill the batch.
 
         :param limit: the largest number of items to return, at least 1
         :param timeout: seconds to wait for an item; None waits without limit
@@ -183,7 +183,7 @@ class QueueAdapter(ABC):
     def close(self) -> None:  # noqa: B027 - most adapters have nothing to free
         """Free the adapter's resources at the end of a Hypothesis example.
 
-        Unless the example failed, all background calls have ended by then.
+        Unless the example failed, all calls started by `start_get` or `start_drain` have ended before `close` runs.
         """
 
 

@@ -23,8 +23,8 @@ class _Sleeper:
 
     def is_due(self, now: float) -> bool:
         # The two comparisons below are mathematically equal, but floating-point rounding can make them disagree, so
-        # accept either. The first is right for callers that wait for a duration. The second is right for callers that
-        # computed the timeout as a deadline minus `now()`.
+        # accept either. The first comparison is exact for callers that wait for a duration. The second comparison is
+        # exact for callers that computed the timeout as a deadline minus `now()`.
         return now >= self._since + self._timeout or now - self._since >= self._timeout
 
 
@@ -74,9 +74,9 @@ class FakeClock(Clock):
         with self._changed:
             self._now += seconds
             due = [sleeper for sleeper in self._sleepers if sleeper.is_due(self._now)]
-        # Release the clock's lock before waking the threads, to avoid a deadlock. To wake a thread, we acquire its
-        # condition. But a thread reads the clock while it holds its condition, so it takes the two locks in the
-        # opposite order.
+        # Release the clock's lock before waking the threads, to avoid a deadlock. To wake a thread, we acquire the
+        # condition on which it waits. That thread might hold the condition and read the clock, which takes the clock's
+        # lock. If we still held the clock's lock, each side would wait for the other.
         for sleeper in due:
             sleeper.wake()
 

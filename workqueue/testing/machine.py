@@ -230,7 +230,7 @@ class _QueueMachine(RuleBasedStateMachine):
     @precondition(lambda self: self.settings_of_queue.max_priority_age is not None and self.model.ready())
     @rule(item=item_drawn, seconds=_from_machine(_seconds), count=st.integers(1, 2 * AGEING_INTERVAL))
     def flood(self, item: int, seconds: int, count: int) -> None:
-        """Add and process a high-priority item repeatedly, so that other items get a turn only through their age."""
+        """Add and process a high-priority item repeatedly, so that only `max_priority_age` gives others a turn."""
         self.advance(seconds)
         for _ in range(count):
             self.add(item, 3)

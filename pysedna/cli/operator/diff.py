@@ -105,7 +105,8 @@ def command(**values: Any) -> None:
     try:
         with _silenced(output):
             previews, warnings = _preview(options, dry_run, terminal)
-    except (Exception, SystemExit) as error:  # noqa: BLE001 - Python's exit code 1 would mean "there are changes"
+    # An uncaught exception would end Python with exit code 1, which for this command means "there are changes".
+    except (Exception, SystemExit) as error:  # noqa: BLE001 - reported below, with exit code 2
         redact = dry_run.recording.secrets.redact
         if isinstance(error, SystemExit):  # the controller module failed to load, and its traceback is in `output`
             click.echo(redact(output.getvalue()), err=True, nl=False)
@@ -149,8 +150,8 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
 
     restrict_process(dry_run, allow_side_effects=options.allow_side_effects, kubeconfig=options.kubeconfig)
     with connect(options.kubeconfig, options.context) as client:
-        # `restrict_process` blocks all connections except those to the cluster, but it first has to learn which
-        # connections these are. So send one request to the cluster before the operator's code runs.
+        # The function `restrict_process` blocks all connections except those to the cluster, but it has to learn from a
+        # request which connections lead to the cluster. So send one request before the operator's code runs.
         client.raw("GET", "/version")
         module, name = ControllerModule(options.controller), options.name or options.controller.default_name
         # Check that each namespace exists. Otherwise a misspelled namespace would only be reported as empty.

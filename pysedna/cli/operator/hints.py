@@ -47,9 +47,9 @@ class ClusterHints:
     """A runnable that logs a hint if a required CRD is missing from the cluster or lacks a required field.
 
     `crds` are the CRDs that the controller module defines. The runnable detects a missing CRD from the state of the
-    manager's caches, so it also works if the API server is unreachable at first. If the CRD of a class is not in
-    `crds`, the runnable reads that CRD from the cluster to compare the fields. If reading the CRD is forbidden, the
-    comparison is skipped.
+    manager's caches, so the detection also works if the API server is unreachable at first. If the manager uses a model
+    class whose CRD is not in `crds`, the runnable reads that CRD from the cluster and compares its fields with the
+    fields of the class. If reading the CRD is forbidden, the comparison is skipped.
     """
 
     def __init__(self, manager: Manager, crds: Sequence[Json]) -> None:

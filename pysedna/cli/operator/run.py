@@ -159,10 +159,11 @@ def _run(options: RunOptions) -> None:
     controllers = ControllerModule(options.controller)
 
     def setup(manager: "Manager") -> None:
-        # The module's `setup` might send requests for the module's own kinds. So before calling `setup`, install the
-        # single-version CRDs from the variable `CRD`. The other CRDs must wait until `setup` has run. A CRD in another
-        # variable might be the child of a reconciler, and a CRD with several versions might need the conversion
-        # webhook. Only `setup` reveals whether that is the case.
+        # The `setup` function of the user's module might send requests for the kinds that the module defines. So before
+        # calling that function, install the single-version CRDs from the module's variable `CRD`. The other CRDs must
+        # wait until `setup` has run. A CRD in another variable might be the child of a reconciler, and a CRD with
+        # several versions might need the conversion webhook. We know which CRDs are children, and which need the
+        # webhook, only after `setup` has run.
         named = crds_in(controllers.variables.get("CRD")) if options.install_crds else []
         early = [crd for crd in named if len(crd["spec"]["versions"]) == 1]
         _install(manager.client, early)
@@ -214,8 +215,8 @@ def _serve_webhooks(
 
     conversion = [CONVERSION_PATH] if manager.conversions() else []
     paths = ", ".join([*(webhook.path for webhook in manager.webhooks()), *conversion])
-    # With --reload, the previous version of the code might have registered webhooks. Update the registration even if
-    # this version has no webhooks.
+    # With --reload, the previous version of the user's code might have registered webhooks with the API server. So
+    # update the webhook configuration even if the current version of the code has no webhooks.
     if options.local and (paths or options.reload):
         from pysedna.testing import local_webhooks
 

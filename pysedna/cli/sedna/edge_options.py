@@ -107,7 +107,7 @@ class EdgeOptions:
                 import pysedna.sedna.edge.certificate  # noqa: F401
 
     def add_to(self, manager: Manager, namespace: str, host_paths: HostPaths) -> EdgeSink | None:
-        """Add an `EdgeLayer`, which exchanges messages with the local controllers of edge nodes, to a manager.
+        """Add an `EdgeLayer` to `manager`. The layer exchanges messages with the local controllers of edge nodes.
 
         Return the sink through which the manager's controllers send objects to edge nodes, or None without --edge.
 

@@ -2,7 +2,7 @@
 
 Sedna's own controllers and the controllers of plug-ins are found in the same way. Each entry point is a function
 `setup(manager, *, options, sink)` that adds a controller to a manager. The commands `crds`, `validate` and `status`
-call the same functions with a manager that never runs. These commands therefore know the same kinds as
+also call these `setup` functions, but with a manager that never runs. These commands therefore know the same kinds as
 `pysedna manager`.
 """
 

@@ -24,7 +24,8 @@ def command(files: tuple[str, ...], host_paths: "HostPaths") -> None:
 
     The command checks the validation rules of the API server and of the controllers. It knows the kinds of Sedna and of
     the installed plug-ins, and does not check other custom resources. Each mistake is reported with its file, line and
-    field. Objects that a manifest refers to are not looked up. Use the same --allowed-host-path as for the manager.
+    field. Objects that a manifest refers to are not looked up. Give this command the same values of --allowed-host-path
+    as you give to `pysedna manager`.
     """
     from informers.support import needs_extra
 

@@ -22,17 +22,17 @@ One reconcile goes through these steps. The module `child_set` runs the steps, a
 Children that an earlier operator created may be missing from our caches. The module `handed_over` finds these children,
 so that `Context.children` can return them.
 
-Jobs, Secrets and StatefulSets add rules of their own to these steps, see `kinds`. Every write to the owner goes through
-`owner.OwnerHandle`.
+Jobs, Secrets and StatefulSets add rules of their own to the steps of a reconcile, see the package `kinds`. Every
+request that changes the owner object is sent by the class `owner.OwnerHandle`.
 
 When the owner is deleted, the garbage collector deletes the children that have an owner reference. Our finalizer
 deletes the children that cannot have an owner reference, unless the user asked to orphan them, see `propagation`.
 
 Invariants:
 
-- Every write to a child has a precondition: an update or deletion requires the version that the write was planned for,
-  and a creation requires that the child does not exist. A stale cache can therefore cause a conflict, but cannot make
-  us overwrite or delete another owner's object.
+- Every write to a child has a precondition. An update or deletion succeeds only if the child still has the
+  resourceVersion that we saw when we planned the write. A creation succeeds only if the child does not exist. A stale
+  cache can therefore cause a conflict, but cannot make us overwrite or delete another owner's object.
 - An unchanged manifest is not applied again, unless another client has changed or removed one of our fields.
 - If a child has the annotation pysedna.io/paused, we do not delete the child or write its content, see `pause`.
 - Replacing a child never deletes a PersistentVolumeClaim, a PersistentVolume, a Namespace or a CRD.

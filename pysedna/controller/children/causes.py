@@ -33,7 +33,8 @@ WORKLOADS = {("apps/v1", "Deployment"), ("apps/v1", "StatefulSet"), ("apps/v1", 
 POD, EVENT = ("v1", "Pod"), ("v1", "Event")
 PREFIX = "cause: "
 
-_FIRST_SECONDS, _LONGEST_SECONDS = 15.0, 300.0  # the shortest and longest interval between two searches for a cause
+# The shortest and the longest interval, in seconds, at which we list the pods of a workload that stays unready.
+_FIRST_SECONDS, _LONGEST_SECONDS = 15.0, 300.0
 _REQUEST_SECONDS = 5.0
 _LIMIT = 200  # the page size of a list request; only the first page is read
 _RECOVERY_SECONDS = 600.0  # the kubelet considers a crash loop over when the container has run for this long
@@ -43,8 +44,8 @@ _RECOVERY_SECONDS = 600.0  # the kubelet considers a crash loop over when the co
 class Stall:
     """A workload that stays in the same unready state.
 
-    `since` is when that state began, and `due` is when to search for the cause next. Both are times on the reconcile's
-    clock.
+    `since` is the time at which that state began. `due` is the time at which we next examine the workload's pods to
+    find the cause. Both are times on the reconcile's clock.
     """
 
     workload: Object
@@ -55,9 +56,10 @@ class Stall:
 
 
 def follow(last: Stall | None, workload: Object, state: Readiness, reported: str, attempt: Attempt) -> Stall | None:
-    """Return a `Stall` that records the unready state of a child. If a search is due, look for the cause in its pods.
+    """Return a `Stall` that records the unready state of the child `workload`.
 
-    Also schedule the next search. Return None if pods cannot explain why the child is not ready.
+    If the time `Stall.due` has come, examine the workload's pods to find out why it is unready, and schedule the next
+    examination. Return None if pods cannot explain why the child is not ready.
 
     :param last: the `Stall` from the previous reconcile of the owner
     :param reported: the cause that the owner's status currently reports for this child
@@ -67,8 +69,9 @@ def follow(last: Stall | None, workload: Object, state: Readiness, reported: str
         return None
     now, stall = attempt.clock.now(), last
     if stall is None or (stall.workload.uid, stall.workload.generation) != (workload.uid, workload.generation):
-        # After an operator restart, the owner's status may already report a cause. Keep that cause and verify it at
-        # once. Otherwise we would remove the cause from the status, only to add it again after the first search.
+        # After an operator restart, the owner's status may already say why this workload is unready. Keep that cause
+        # and verify it at once. Otherwise we would remove the cause from the status, only to add it again as soon as we
+        # have examined the workload's pods.
         cause = reported if last is None else ""
         stall = Stall(workload, state, now, now if cause else now + _FIRST_SECONDS, cause)
     elif stall.state != state:
@@ -90,7 +93,7 @@ def follow(last: Stall | None, workload: Object, state: Readiness, reported: str
 def _is_healthy_job(workload: Object) -> bool:
     """Return whether `workload` is a Job that is suspended, or whose active pods are all ready.
 
-    Such a Job needs no polling, because its status changes when it leaves that state.
+    The pods of such a Job need no polling, because the Job's status changes when the Job resumes or a pod gets unready.
     """
     status = workload.get("status") or {}
     return bool(workload["spec"].get("suspend")) or 0 < status.get("active", 0) <= status.get("ready", 0)
@@ -104,7 +107,8 @@ def _search(workload: Object, client: Client) -> str:
     if not (pods := _suspects(workload, [*listed])):
         # If pods cannot be created, a Deployment says so in its status. The other kinds only record an Event.
         rejection = "" if workload.kind == "Deployment" else _event_message(workload, "FailedCreate", client)
-        # Drop the beginning of the message. It contains a random pod name, which changes with each attempted creation.
+        # Drop the beginning of the Event's message, because it contains a random pod name that changes with each
+        # attempt to create a pod.
         return rejection and f"a pod cannot be created: {re.sub(r'^.*? is (forbidden|invalid): ', '', rejection)}"
     if problem := next(filter(None, map(_problem, pods)), ""):
         return problem
@@ -154,7 +158,7 @@ def _problem(pod: Object) -> str:
     if problem := find_problem(pod, brief=True):
         return problem[1]
     # A container in a crash loop runs for a moment between two crashes. Report the crash loop during that moment too,
-    # so that the message stays the same.
+    # so that the message in the owner's status stays the same.
     for container in container_statuses(pod["status"]):
         started = unix_time(((container.get("state") or {}).get("running") or {}).get("startedAt"), -math.inf)
         is_recent = time.time() - started < _RECOVERY_SECONDS

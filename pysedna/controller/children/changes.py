@@ -73,8 +73,8 @@ def _parts(desired: Desired) -> Iterator[tuple[Path, str]]:
     queue = deque[tuple[Path, Any]]([((), fields.content(desired.manifest))])
     while queue:
         path, value = queue.popleft()
-        # Skip the values of a Secret. The digests go into an annotation, which is shown even by tools that hide Secret
-        # values. A reader could use such a digest to verify guesses of the values.
+        # Skip the values of a Secret. The digests go into an annotation, and even tools that hide Secret values show
+        # annotations. Anyone who sees such a digest could use it to check guesses of the Secret's values.
         if not desired.confidential_field or path[:1] not in ((), (desired.confidential_field,)):
             yield path, hashlib.sha256(msgspec.json.encode([path, value], order="sorted")).hexdigest()[:8]
         steps = sorted(value) if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ()

@@ -91,7 +91,7 @@ class ChildSet:
     def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool) -> Children:
         """See `Context.apply_children`. A write that fails does not raise, but is listed in the result."""
         # If this call raises halfway and the reconcile function catches the error, we know only some of the desired
-        # children, and must not prune. So mark the call as failed now, and undo that once it has handled all children.
+        # children, and must not prune. So set `_has_failed` now, and restore it once all children have been handled.
         failed_before, self._has_failed = self._has_failed, True
         if self._has_final_call:
             raise ValueError(
@@ -157,7 +157,7 @@ class ChildSet:
     def _stored_afterwards(self) -> list[Stored]:
         """The children in the cache, read once after the reconcile function has returned.
 
-        The value need not be refreshed, because a later change to a child triggers another reconcile.
+        This list need not be refreshed, because a later change to a child triggers another reconcile.
         """
         return self._engine.kinds.stored(self.owner.latest)
 
@@ -174,7 +174,8 @@ class ChildSet:
     def _failed_deletions(self) -> list[FailedWrite]:
         """Return the deletions that failed in earlier reconciles.
 
-        The current reconcile has not deleted anything yet, because it prunes only after the function has returned.
+        The current reconcile has not deleted anything yet, because children are pruned only after the user's reconcile
+        function has returned.
         """
         if not (failed := self._client.memory.retries.failed_deletions(self.owner.latest)):
             return []
@@ -243,8 +244,8 @@ class ChildSet:
         """Return whether a kind is namespaced, and whether it can be scaled."""
         try:
             info = self._client.resource(kind).info()
-        # The kind's CRD may be a child that we have not created yet. If no such CRD is desired, the error is reported
-        # later, when we try to write `child`.
+        # The server does not know the kind. The kind's CRD may be a desired child that we have not created yet. If it
+        # is not, the unknown kind is reported later, when we try to write `child`.
         except KindNotFoundError:
             if definition := self._definitions.get((kind[0].rpartition("/")[0], kind[1])):
                 return definition.manifest["spec"].get("scope") == "Namespaced", False
@@ -252,7 +253,7 @@ class ChildSet:
         return info.namespaced, "scale" in info.subresources
 
     def _origin(self, child: Desired, metadata: Json) -> Object | None:
-        """Return the stored object behind `child`, if the reconcile function has read that object and passed it back.
+        """Return the stored object from which `child` came, if the reconcile function read it and passed it back.
 
         Return None if `child` is a new manifest, or a copy of a different object.
         """
@@ -344,8 +345,8 @@ class ChildSet:
         if is_current and not lacks_finalizer:
             self._client.memory.fights.rest(child.id)
             return False
-        # If this child refers to a child that we could not write, postpone this child. For example, if a Secret has
-        # turned out to belong to another owner, our pod must not mount that Secret.
+        # If `child` refers to another child that we could not write, postpone the write of `child`. For example, if a
+        # Secret has turned out to belong to another owner, our pod must not mount that Secret.
         if unwritten and (needed := [address for address in references(child.manifest) if address in unwritten]):
             outcome.waiting = f"it depends on {unwritten[min(needed)]}"
         definition = None if self._attempt.dry_run else self._definitions.get(child.id[:2])
@@ -353,8 +354,9 @@ class ChildSet:
             outcome.waiting = f"it waits for {definition.id}"
             if crd and readiness(crd).state == "InProgress":
                 self._unserved.append(child.id)
-        # Postpone a new webhook while custom objects still wait for their CRD. The webhook might intercept those
-        # objects. If we created it first, the API server would reject them until the webhook's server is running.
+        # Postpone the creation of a webhook configuration while custom objects still wait for their CRD. The webhook
+        # might intercept those objects. If we created the configuration first, the API server would reject the objects
+        # until the webhook's server is running.
         if stored is None and self._unserved and wave_of(child.id) is Wave.WEBHOOKS:
             outcome.waiting = f"it waits for {min(self._unserved)}"
         return not outcome.waiting

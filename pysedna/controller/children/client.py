@@ -48,8 +48,9 @@ class ChildClient:
         elif write.method == "patch":
             stored = resource.patch(child.key, write.body, field_manager=manager)
         else:
-            # An apply always rejects unknown fields. Field validation would only add a check for duplicate keys, which
-            # our JSON cannot contain, and it would make the server parse the body twice.
+            # Turn off field validation, because server-side apply rejects unknown fields anyway. Field validation would
+            # only add a check for duplicate keys, which our JSON cannot contain. It would also make the server parse
+            # the body twice.
             apply = partial(resource.apply, write.body, field_manager=manager, force=True, field_validation="Ignore")
             before = version if "uid" in write.body["metadata"] else ABSENT
             kinds = self._engine.kinds
@@ -59,7 +60,7 @@ class ChildClient:
         return stored
 
     def change(self, child: Object, decide: Callable[[Object], Write | None]) -> Object | None:
-        """Send the deletion or patch that `decide` returns for `child`. Return the resulting child, or None if gone.
+        """Call `decide` with `child`, and send the resulting deletion or patch. Return the child, or None if gone.
 
         If `child` turns out to be stale, `decide` is called again with the live state.
         """

@@ -3,8 +3,9 @@
 Every write and every deletion of a child is sent through `WriteFailures.send`. If one write fails, the other writes are
 still sent. The failure is collected, and the failed write gets a backoff of its own, see `retries`.
 
-With ``check=False``, the reconcile function receives the failures as values. Otherwise `escalate` raises the first
-failure. How a write is retried depends on how the reconcile ends:
+If the reconcile function has called `Context.apply_children` with ``check=False``, it receives the failures as values.
+Otherwise the method `WriteFailures.escalate` raises the error of the first failed write. How a write is retried depends
+on how the reconcile ends:
 
 - If the reconcile returns, the write waits for its own backoff. The owner is reconciled again when that backoff ends.
 - If the reconcile raises, the controller retries the whole reconcile with the controller's backoff. A second backoff is

@@ -24,9 +24,9 @@ Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
 
 _BEFORE_FIRST_APPLY = "before-first-apply"  # the manager that the server assigns if an object had no managedFields
 HEAD = ("apiVersion", "kind", "metadata")
-# `inherit` does not take over the following fields from a former field manager. The cluster fills in these fields. But
-# after a restore from a backup, managedFields list them under the client that restored the object. If we took them
-# over, our next apply would remove them.
+# The function `inherit` does not take over the following fields from a former field manager. The cluster fills in these
+# fields. But after a restore from a backup, managedFields list them under the client that restored the object. If we
+# took them over, our next apply would remove them.
 _NOT_INHERITED = (
     *("f:caBundle", "f:clusterIP", "f:clusterIPs", "f:finalizers", "f:healthCheckNodePort", "f:nodePort"),
     *("f:kubectl.kubernetes.io/restartedAt", "f:status"),
@@ -100,7 +100,8 @@ def was_created_by(stored: Json, manager: str) -> bool:
     In a restored object, the time of our apply is earlier than the creationTimestamp.
     """
     entry = _apply_entry(_entries(stored), manager)
-    # Allow a difference of one second, because the server records the time of the apply before the creationTimestamp.
+    # Allow a difference of one second. When an apply creates an object, the server takes the timestamp for the
+    # managedFields entry slightly earlier than the creationTimestamp.
     created = unix_time(stored["metadata"]["creationTimestamp"], 0.0)
     return entry is not None and unix_time(entry.get("time", ""), 0.0) >= created - 1
 
@@ -248,7 +249,7 @@ def claim_obstacles(stored: Json, manifest: Json, manager: str, rejected_fields:
 
 
 def _claim_extra(names: list[str], manifest: Any, stored: Any, ours: Json, others: list[Json]) -> None:
-    """Follow the path `names` to the first field that `manifest` lacks. Take it over, so the next apply removes it."""
+    """Take over the first field on the path `names` that `manifest` lacks, so that the next apply removes the field."""
     name, *below = names
     if not (isinstance(manifest, dict) and isinstance(stored, dict) and name in stored):
         return
@@ -324,7 +325,7 @@ def _has(entry: Json, path: Path) -> bool:
 
 
 def _shares(value: Any, fields: Json) -> bool:
-    """Return whether `fields` (a FieldsV1 set) shows that its manager has set a field or created a map in `value`."""
+    """Return whether a field manager with the FieldsV1 set `fields` has set a field or created a map in `value`."""
     for member, below in fields.items():
         part = part_of(value, member)
         created = "." in below and member not in ("f:labels", "f:annotations")

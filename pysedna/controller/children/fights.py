@@ -1,11 +1,12 @@
 """Detects a *fight*, in which we have to write the same child again and again, and throttles those writes.
 
-A fight has one of two causes. Either the manifest contains a random value or the current time, so that every reconcile
-changes it. Or another controller undoes our write, at once or an hour later.
+A fight starts in one of two ways. Either the manifest contains a random value or the current time, so that every
+reconcile changes the manifest. Or another controller undoes our write, at once or an hour later.
 
 A manifest may also change often for good reasons. In that case, a reconcile between two changes finds nothing to write
-(see `Fights.rest`), which never happens with a random value. To tell the two cases apart, we trigger another reconcile
-whenever we write a child again for the same cause. The first write for a cause triggers no reconcile.
+(see `Fights.rest`), which never happens with a random value. To tell the two cases apart, we trigger an extra reconcile
+whenever we write a child again with the same `Write.cause` (the logged reason for a write). The first write with a
+given cause triggers no extra reconcile.
 """
 
 from __future__ import annotations
@@ -18,9 +19,9 @@ from pysedna.controller.children.plan import CHANGED, EDITED, MISSING, Write, wi
 from pysedna.controller.children.tracking import ChildId, Owner
 from workqueue import Clock
 
-ROUNDS = 10  # how many writes for the same cause are sent before throttling begins
+ROUNDS = 10  # how often a child is written with the same `Write.cause` before further such writes are throttled
 FIRST_DELAY, LONGEST_DELAY = 5.0, 300.0
-_RESET_AFTER = 7200.0  # seconds without a write, after which the count starts again
+_RESET_AFTER = 7200.0  # after this many seconds without a write, we count the repeated writes of a child from zero
 
 
 class _Fight(NamedTuple):
@@ -67,8 +68,8 @@ class Fights:
     def rest(self, child: ChildId) -> None:
         """Record that a child needs no write.
 
-        The child's manifest is evidently stable, so we reset the counter for writes after a manifest change. We keep
-        the counters for writes that repaired drift, because another controller may change the child again later.
+        The child's manifest is evidently stable, so we reset the count of writes that a changed manifest has caused. We
+        keep the counts of writes that repaired drift, because another controller may change the child again later.
 
         Pods terminate and get evicted in normal operation. So for a Pod, the count of creations is also reset, and
         creating the Pod again later does not lead to throttling.
@@ -88,8 +89,9 @@ class Fights:
             self._fights = {key: fight for key, fight in self._fights.items() if key[0] in children}
 
     def _continued(self, owner: Owner, child: ChildId, write: Write) -> _Fight | None:
-        # A new spec of the owner is a good reason to write again, so it resets the counts. We compare the spec instead
-        # of the generation, because without the status subresource, every status write increments the generation.
+        # A change to the owner's spec is a good reason to write a child again, so it resets the counts of repeated
+        # writes. We compare the spec instead of the generation, because without the status subresource, every status
+        # write increments the generation.
         if owner.obj.resource_version != self._version:
             self._version, spec = owner.obj.resource_version, hash(repr(owner.obj.to_dict().get("spec")))
             if spec != self._spec:
@@ -98,8 +100,8 @@ class Fights:
         if fight is None or self._clock.now() - fight.time >= _RESET_AFTER:
             return None
         # An edit is a change that the reconcile function made to a child that it had read. If the child has needed no
-        # write since the last edit, a different edit is normal work and starts a new count. The same edit again means
-        # that another client has undone it, so the count continues.
+        # write since the last edit, a different edit is normal work, and we count repeated writes from zero again. If
+        # the function repeats its last edit, another client must have undone that edit, so we keep counting.
         return None if fight.was_stable and fight.edit != _edit(write) else fight
 
 

@@ -1,8 +1,8 @@
 """`Memory`: everything that a reconciler keeps in memory about one object between reconciles.
 
-Only reconciles of the object's own key change the memory, and the memory is dropped when a reconcile finds that the
-object is gone. A restart of the operator loses the memory. That resets the backoffs, and we no longer know which
-timed-out creations may still succeed.
+The `Memory` of an object is changed only by reconciles of that object's key. It is dropped when a reconcile finds that
+the object is gone. A restart of the operator loses every `Memory`. The backoffs of failed writes then start again, and
+we no longer know which timed-out create requests may still succeed.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ class Memory:
         self.followed_up: dict[ChildId, str] = {}
         """For each child, a fingerprint of its state when `KindRules.follow_up` last finished.
 
-        While the fingerprint stays the same, the call is skipped. This only serves to save requests.
+        While the fingerprint stays the same, `follow_up` is not called again. The only purpose is to save requests.
         """
         self.waiting_since: dict[ChildId, float] = {}
         """For each child that waits for related objects, the clock time at which we began to poll."""
         self.has_applied_all: bool | None = False
         """Whether a reconcile has ever written all desired children; None if that is not known. See `handed_over`."""
         self.searched_in_vain: set[tuple[str, str]] = set()
-        """The kinds for which a search found no children of an earlier operator. Used only to avoid requests."""
+        """The kinds for which we have looked for children of an earlier operator, and found none. Saves requests."""
         self.unanswered: dict[ChildId, tuple[str, str]] = {}
         """The children outside the owner's namespace that may still be created, although our create request failed.
 

@@ -61,7 +61,8 @@ def waves(items: Iterable[T], id_of: Callable[[T], ChildId], *, deleting: bool =
 
     To save a round trip, role bindings are normally written in the same wave as the workloads. That is safe because a
     container takes longer to start than the binding takes to be written, and because most workloads restart a failed
-    pod. A Job or a Pod may get only one attempt, so if `items` contains one, the bindings are written first.
+    pod. A Job or a Pod may get only one attempt to run. So if `items` contains a Job or a Pod, the role bindings are
+    written before the workloads.
     """
     grouped: dict[Wave, list[T]] = {}
     for item in items:

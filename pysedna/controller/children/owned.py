@@ -105,8 +105,8 @@ class OwnedKinds:
         found: dict[str, Stored] = {}  # by uid: a kind may be cached in two API versions
         for owned in self._kinds.values() if kind is None else [self[kind]]:
             # `Cache.by_index` skips namespaces that have not synced yet. Normally that is fine, because the children in
-            # those namespaces trigger another reconcile when they arrive. But an owner that is being deleted might be
-            # gone by then, so for such an owner use the lister, which skips nothing.
+            # those namespaces trigger another reconcile when they arrive in the cache. But an owner that is being
+            # deleted might be gone by then. For such an owner, use the cache's lister, which skips no namespace.
             by_index = (owned.cache.informer.lister if owner.is_deleted else owned.cache).by_index
             for child in (*by_index(self._index, owner.obj.uid), *by_index(self._index, str(owner.obj.key))):
                 found.setdefault(child.uid, Stored(child, owned.owns))
@@ -118,7 +118,7 @@ class OwnedKinds:
         """Write a child, and keep the resulting watch event from queuing `owner`. See `OwnVersions.write`."""
         written = self._own_versions[kind].write(key, version, send)
         if written.resource_version != version and any(each.uid != owner.uid for each in written.owner_references):
-            # The event is dropped for the child's other owners too, so queue those owners explicitly.
+            # The child has other owners too. They will not get the dropped watch event either, so queue them here.
             for other in set(self._owner_keys(written)) - {owner.key}:
                 self._enqueue(other)
         return written
@@ -141,7 +141,8 @@ class OwnedKinds:
         for reference in child.owner_references:
             is_reconciled = (reference.group, reference.kind) == (self._owners.kind.group, self._owners.kind.kind)
             if is_reconciled and not any(key.name == reference.name for key in keys):
-                # An owner reference does not say whether the owner is namespaced or cluster-scoped, so try both keys.
+                # An owner reference does not say whether the owner is namespaced or cluster-scoped. So try the owner's
+                # name both with and without a namespace.
                 keys += filter(self._owners.has, {ObjectKey(space, reference.name) for space in (child.namespace, "")})
         return keys
 

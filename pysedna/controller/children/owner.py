@@ -1,8 +1,8 @@
 """`OwnerHandle`: reads and writes the reconciled object during one reconcile.
 
 A reconcile writes its object for several reasons: the finalizer, the annotations that record facts about children, and
-the status. All these writes go through the handle, which keeps each response. So every step of the reconcile sees the
-latest known version, and no write conflicts with an earlier write of the same reconcile.
+the status. All these writes go through one `OwnerHandle`, which keeps the object from each response. So every step of
+the reconcile sees the latest known version, and no write conflicts with an earlier write of the same reconcile.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _CONFLICTS = 3  # `update` retries after this many conflicts, and raises if anot
 
 
 class OwnerHandle:
-    """Holds the latest known version of the owner, and sends all writes to the owner. Thread-safe."""
+    """Holds the latest known version of the owner object, and sends every request that changes it. Thread-safe."""
 
     def __init__(self, obj: Object, engine: Engine, attempt: Attempt) -> None:
         self.engine, self.attempt = engine, attempt
@@ -54,19 +54,19 @@ class OwnerHandle:
     def check_not_deleted_meanwhile(self) -> None:
         """Raise Cancelled if the response to one of this reconcile's writes showed that the owner is being deleted.
 
-        The reconcile function computed its children for an owner that was not being deleted. The deletion may have
-        orphaned those children, and orphans must not be changed or deleted. The next reconcile finalizes the owner
-        instead.
+        The reconcile function computed the desired children on the assumption that the owner is not being deleted. The
+        owner's deletion may have orphaned those children, and orphans must not be changed or deleted. So this reconcile
+        ends, and the next reconcile finalizes the owner.
         """
         if self.latest.is_deleted and not self._was_deleted_at_start:
             raise Cancelled("the object has been deleted")
 
     def check_alive(self) -> None:
-        """Raise Cancelled if the server shows a deletion of the owner that `latest` does not show yet.
+        """Read the owner from the server, and raise Cancelled if it has been deleted since we obtained `latest`.
 
         Call this method before a write that adds an owner reference to existing objects. If the owner has been deleted
         with ``--cascade=orphan``, the garbage collector would delete any object that gets such a reference afterwards.
-        client-go's RecheckDeletionTimestamp makes the same live read.
+        client-go's RecheckDeletionTimestamp also reads the owner from the server for this purpose.
         """
         live = self.read_live()
         if live is None or (live.deletion_timestamp is not None and not self.latest.is_deleted):
@@ -95,7 +95,7 @@ class OwnerHandle:
             self.latest = replace(self.latest, obj=written)
 
     def update(self, plan: Callable[[Object], Json | None], **options: Any) -> bool:
-        """Send the merge patch that `plan` returns for the latest version. After a conflict, call `plan` again.
+        """Call `plan` with the owner, and send the merge patch that it returns. After a conflict, call `plan` again.
 
         Return whether a patch was sent. Nothing is sent if `plan` returns None.
 
@@ -146,7 +146,7 @@ class OwnerHandle:
 
     def warn(self, reason: str, message: str) -> None:
         """Log a warning about the owner, and record it as an event."""
-        # Log the warning ourselves. The recorder would not log it if the owner has reached its rate limit for events.
+        # Log the warning ourselves. The event recorder would not log it if the owner has reached its event rate limit.
         self.log(logging.WARNING, "%s: %s", reason, message)
         self.attempt.recorder.event(self.obj, "Warning", reason, message, log=False)
 

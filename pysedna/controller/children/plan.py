@@ -1,9 +1,10 @@
 """Pure functions that choose the next write for a child, given its owner, its desired state and its stored state.
 
-A child may need several writes, and each write depends on the response to the previous one. So `next_write` returns one
-write, and is called again with the result. Each write has the version that it was planned for as a precondition, so a
-stale cache causes a conflict instead of a change to another owner's object. All the state that planning needs is stored
-in the cluster and survives a restart.
+A child may need several writes, and each write depends on the response to the previous write. So the function
+`next_write` returns one write, and is called again with the resulting child. Each write succeeds only if the child
+still has the resourceVersion that we saw when we planned the write. A stale cache therefore causes a conflict instead
+of a change to another owner's object. All the state that planning needs is stored in the cluster and survives a
+restart.
 """
 
 from __future__ import annotations
@@ -54,7 +55,8 @@ class Write:
     :param body: the request body, with the preconditions in its metadata
     :param last: whether the child is up to date after this write
     :param takes: set only if the write gives the child an owner reference or a new owner. The value is the child's
-        relation to the owner before the write. If `takes` is set, the writer first checks that the owner still exists
+        relation to the owner before the write. If `takes` is set, `ChildWriter` checks that the owner still exists
+        before it sends the write
     :param manager: the field manager; empty means the name of the reconciler
     """
 
@@ -141,8 +143,9 @@ def after_rejection(
         return _manage(stored, entries, f"they were written in {removed[1]}, which is gone") if entries else None
     if not isinstance(error, InvalidError):
         return None
-    # Admission may have rewritten an immutable field when the child was created, so that our unchanged manifest now
-    # looks like a change. First try again with the stored values, see `changes`.
+    # Admission control may have rewritten an immutable field when the child was created, so that our unchanged manifest
+    # now looks like a change. So first retry the apply with the stored values of the fields that the manifest's author
+    # has not changed, see the module `changes`.
     content = changes.with_admitted_values(desired, stored, owner.reconciler)
     if content != fields.content(write.body) and (content or not write.last):
         return replace(write, body={name: write.body[name] for name in fields.HEAD} | content)
@@ -275,8 +278,8 @@ def _tracking_patch(
     """
     patch: Json = {}
     annotations = {} if relation is Relation.OWN else owner.annotations(desired.id)
-    # With update=False, the manifest is never applied again. So if it gains an annotation such as pysedna.io/keep, this
-    # patch has to add the annotation.
+    # If the child's kind has the option update=False, the manifest is never applied again. So if the user adds an
+    # annotation such as pysedna.io/keep to the manifest, this patch has to add that annotation to the child.
     if not desired.owns.update:
         annotated = desired.manifest["metadata"].get("annotations", {})
         annotations |= {name: annotated[name] for name in KEEP_ANNOTATIONS if name in annotated}
@@ -285,8 +288,8 @@ def _tracking_patch(
     if stored.labels.get(tracking.CONTROLLER) != owner.reconciler:
         patch["labels"] = {tracking.CONTROLLER: owner.reconciler}
     if is_referenced:
-        # Also update the API version of the reference. Once the old version is removed from the CRD, the garbage
-        # collector could no longer find the owner.
+        # Also update the API version in the child's owner reference. Otherwise the garbage collector could no longer
+        # find the owner once the old version is removed from the owner's CRD.
         if (controller := stored.controller) is None or controller.api_version != owner.obj.api_version:
             patch["ownerReferences"] = [*other_references(owner, stored), owner.reference]
     elif not patch:
@@ -304,9 +307,9 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
     changed = digest != desired.digest
     if not (entries := present["metadata"].get("managedFields")):
         # Without managedFields we cannot tell which fields to remove, so first send an apply that makes the server
-        # create managedFields. If the manifest has changed, this apply clears the digest annotation, because neither
-        # digest would be right. The old digest would no longer describe the child. The new digest would mark the child
-        # as up to date, so that after a crash we would never remove the old fields.
+        # create managedFields. If the manifest has changed, this apply clears the annotation with the manifest's
+        # digest. The digest of the old manifest would no longer describe the child. The digest of the new manifest
+        # would mark the child as up to date, so that after a crash we would never remove the old fields.
         body["metadata"]["annotations"][tracking.DIGEST] = "" if changed else digest
         return Write(
             "apply", with_version(body, preconditions(stored)), "updated", "it had no managedFields", last=False
@@ -327,7 +330,7 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
     path = None if changed else fields.lost(body, ours, present)
     if path:
         verb, cause = "restored", fields.describe_loss(present, path, manager)
-    # The digest leaves out confidential values, such as a Secret's data, so those values are compared directly.
+    # The manifest's digest leaves out confidential values, such as a Secret's data, so compare those values directly.
     elif changed or ours is None or _has_other_values(desired, present):
         verb, cause = "updated", CHANGED
     else:

@@ -7,7 +7,7 @@ a few milliseconds, so we can easily miss it. We accept three proofs that a dele
 
 - The watch event that the delete request caused shows no "orphan" finalizer.
 - The owner has the "foregroundDeletion" finalizer.
-- An annotation of the owner says that we saw one of the first two proofs earlier.
+- An annotation of the owner records that we saw such a watch event or the "foregroundDeletion" finalizer earlier.
 
 Orphaning removes the owner references of the children in the owner's namespace. So if such a child has no reference,
 the deletion might not be a cascade after all. A child that still has its reference does not prove a cascade, because
@@ -61,7 +61,8 @@ def decide(owner: Owner, children: Iterable[Object], seen: Policy | None) -> Pol
 def raise_doubt(children: Iterable[Object]) -> bool:
     """Return whether any child looks orphaned.
 
-    Even if the first delete request cascaded, a second request that our watch missed may have orphaned the children.
+    Even if the owner's deletion began as a cascading deletion, a user may have deleted the owner again with
+    ``--cascade=orphan``, and our watch may have missed that.
 
     A child looks orphaned only if it has no owner reference at all. If a child has a second owner, a foreground
     deletion also removes our reference from the child, so the missing reference would prove nothing.

@@ -60,8 +60,8 @@ class Pruner:
         """
         owner = self._owner.latest
         ids = [child.id for child in stored]
-        # Drop the retry backoffs of children that are gone. Keep the entry for the owner itself, because that entry
-        # holds the backoff after `Context.update_status` has failed.
+        # Drop the retry backoffs of children that are gone. Keep the backoff that is stored under the owner's own id,
+        # which delays the next attempt after `Context.update_status` has failed.
         self._client.memory.retain({ChildId.of(owner.obj), *desired, *ids})
         # The server may show one object under two ids, for example in two API groups. Do not prune a desired child
         # under its other id.
@@ -101,9 +101,9 @@ class Pruner:
         if self._client.memory.unanswered or self._to_finalize(children):
             self._owner.update(record)
             self.may_delete_outside = self.policy == "Cascade"
-            # If the owner has opted out of being managed, its children are to be pruned anyway, so we may delete them
-            # without proof of a cascade. We still do not record the policy as Cascade, because other reconcilers of the
-            # owner read the same annotation and would take it as proof.
+            # If the owner has opted out of being managed, its children are to be pruned anyway. So we may delete them
+            # without proof that the owner's deletion cascades. We still do not record the policy Cascade in the owner's
+            # annotation, because other reconcilers of the owner read that annotation and would take it as proof.
             if self.policy is None and self._engine.has_opted_out(self._owner.obj):
                 self.may_delete_outside = not propagation.raise_doubt(self._read_witnesses(children))
 

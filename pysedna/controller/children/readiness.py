@@ -1,6 +1,7 @@
 """Pure functions that determine whether an object is ready, is in progress or has failed, and why.
 
-The rules follow kstatus (``sigs.k8s.io/cli-utils``), which Flux and Helm use. See `readiness` for the differences.
+The rules follow kstatus (``sigs.k8s.io/cli-utils``), which Flux and Helm use. The docstring of the function `readiness`
+lists where our rules differ from kstatus.
 The messages end up in the status of the owner. They leave out times, restart counts and similar values, which would
 trigger status writes although the object has made no progress.
 """
@@ -153,14 +154,15 @@ def _advice_on_outdated_pod(obj: Fields, status: Fields, partition: int) -> str:
     With the policy OrderedReady, the controller replaces no pod while any pod is unready, even if the new template
     would repair that pod (https://github.com/kubernetes/kubernetes/issues/67250).
 
-    A revision is "withdrawn" if it is neither the current revision nor the update revision. The counts in the status do
-    not distinguish a pod of a withdrawn revision from a terminating pod. We therefore cannot be sure that a pod is
-    outdated, and the advice begins with "if".
+    A revision is "withdrawn" if it is neither the current revision nor the update revision. The replica counts in the
+    StatefulSet's status do not distinguish a pod of a withdrawn revision from a terminating pod. We therefore cannot be
+    sure that a pod is outdated, and the returned advice begins with "if".
     """
     spec = _part(obj, "spec")
     pods, current, updated = (_number(status, name) for name in ("replicas", "currentReplicas", "updatedReplicas"))
     unready = pods - _number(status, "readyReplicas")
-    # If the revisions are equal, as after a rollback, currentReplicas and updatedReplicas count the same pods.
+    # If currentRevision equals updateRevision, as after a rollback, then currentReplicas and updatedReplicas count the
+    # same pods.
     if status.get("currentRevision") == status.get("updateRevision"):
         withdrawn = pods - current
         blocked = withdrawn > 0 and unready > 0
@@ -172,7 +174,7 @@ def _advice_on_outdated_pod(obj: Fields, status: Fields, partition: int) -> str:
     pod = "a pod"
     if pods == 1 or (withdrawn > 0 and unready == 1):
         # A rolling update goes from the highest ordinal down. `current` counts the pods that are not updated yet, and
-        # they have the lowest ordinals. The blocking pod has the next higher ordinal.
+        # these pods have the lowest ordinals. So the pod that blocks the rollout is the next one above these pods.
         ordinal = _number(_part(spec, "ordinals"), "start") + min(current, pods - 1)
         pod = f"pod {_text(_part(obj, 'metadata'), 'name')}-{ordinal}"
     return (

@@ -133,12 +133,12 @@ def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) 
 def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, only_obstacles: bool) -> list[Stored]:
     """Return the obsolete children that can be deleted even though some desired children could not be written.
 
-    An obsolete child is one that is no longer desired. It is kept in two cases: while its possible replacement does not
-    exist yet, and while another child still refers to it because we could not update that other child.
+    An obsolete child is one that is no longer desired. Such a child is kept while a desired child that may be its
+    replacement does not exist yet. It is also kept while another child, which we could not update, still refers to it.
 
-    There is one exception. A desired child may have been rejected because a resource such as a node port or a quota is
-    occupied. An obsolete child of the same kind may be holding that resource, and then waiting would never end. So the
-    obsolete children of that kind are deleted.
+    An obsolete child is deleted anyway if it may be in the way. The server may have rejected a desired child because a
+    resource such as a node port or a quota is occupied. If an obsolete child of the same kind is holding that resource,
+    the desired child could never be written. So the obsolete children of that kind are deleted.
 
     :param unwritten: the desired children that have an error, or that are waiting to be written
     """
@@ -160,8 +160,8 @@ def _is_taken(error: Exception | None) -> bool:
 def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool = False) -> list[Stored]:
     """Return the children that our finalizer must delete before `owner` is gone.
 
-    The result includes the children outside the owner's namespace. If there are any, or if any child is a CRD, the
-    result also includes the workloads and custom objects, so that they are deleted in the right order. The garbage
+    The result includes the children outside the owner's namespace. If there is such a child, or if any child is a CRD,
+    the result also includes the workloads and custom objects, so that they are deleted in the right order. The garbage
     collector deletes all other children.
 
     :param has_opted_out: whether the owner had opted out of being managed before we saw its deletion. If so, a child

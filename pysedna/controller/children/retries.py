@@ -22,8 +22,8 @@ from pysedna.controller.loop.request_pool import RunAll, Task
 from workqueue import Clock
 
 FIRST_DELAY, LONGEST_DELAY = 1.0, 60.0
-# If a write takes more than this many seconds and then fails with a retriable error, we do not try the remaining
-# writes. They would probably time out too.
+# If a write takes more than this many seconds and then fails with a retriable error, we skip the other writes that were
+# to be sent with it. They would probably time out too.
 _SLOW = 1.0
 _RESET_AFTER = 3600.0  # seconds without a retry, after which a failure is forgotten
 

@@ -3,7 +3,7 @@
 Tracking labels and annotations get copied to other objects: by a backup, by ``kubectl get -o yaml``, and by controllers
 that pass annotations on to an object of another kind. To detect such copies, the annotation `WRITTEN_FOR` names the
 object on which we originally wrote the annotations. The annotations allow us to delete an object only if `WRITTEN_FOR`
-names that very object and `OWNER_UID` has the uid of the owner.
+names that very object, and the annotation `OWNER_UID` has the uid of the owner.
 
 This module does no I/O.
 """
@@ -111,7 +111,8 @@ class Owner:
 class Relation(enum.Enum):
     """How a stored object relates to an owner.
 
-    If the object has the name of a desired child, the owner can take it as that child unless the relation is `FOREIGN`.
+    If the object has the name of a desired child, the owner may manage the object as that child, unless the relation is
+    `FOREIGN`.
     """
 
     OWN = "own"  # our child, which we may update and delete

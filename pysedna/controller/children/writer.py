@@ -38,7 +38,7 @@ from pysedna.controller.loop.caches import get_live
 
 _WRITES = 8  # the maximum number of writes in a row for one child, including the writes that get a conflict
 # Seconds until the next reconcile, if a write was postponed because the child changed during the reconcile. We cannot
-# rely on the event of that change to trigger the reconcile, because a predicate may drop the event.
+# rely on the watch event of that change to trigger the next reconcile, because a predicate may drop the event.
 _SEEN_SECONDS = 1.0
 
 
@@ -95,13 +95,13 @@ class ChildWriter:
                     raise  # the child's namespace does not exist
                 if desired.edit:  # the reconcile function edited an outdated version, so it has to run again
                     raise Cancelled(f"{desired.id} has changed since the reconcile read it") from error
-                # Another controller may change the child so often that each of our corrections gets a conflict. Count
-                # these failed writes too, or we would never throttle them.
+                # Another controller may change the child so often that each of our corrections gets a conflict. So a
+                # write that fails also counts towards throttling. Otherwise such writes would never be throttled.
                 if write.verb == "restored":
                     self._count(desired.id, write)
                 was_missing, outcome.stored = outcome.stored is None, get_live(resource, desired.id.key)
-                # If the child really does not exist, the error did not come from a stale cache. Admission has rejected
-                # the creation, and trying again would not help.
+                # If the child really does not exist, the error did not come from a stale cache. Admission control has
+                # rejected the creation, and trying again would not help.
                 if was_missing and outcome.stored is None and not plan.is_race_for_quota(error):
                     raise
                 continue
@@ -110,8 +110,8 @@ class ChildWriter:
                 and outcome.stored is not None
                 and before.resource_version == outcome.stored.resource_version
             ):
-                # The write changed nothing, because the server stores our value in another form. Do not count such a
-                # write towards throttling.
+                # The write changed nothing, because the server stores a value of our manifest in a different form. Such
+                # a write does not count towards the limit at which repeated writes of a child are throttled.
                 self._memory.fights.rest(desired.id)
             else:
                 if first:
@@ -179,8 +179,8 @@ class ChildWriter:
         """Postpone the write if the child has appeared or changed since the reconcile function was called."""
         if (stored.uid, stored.generation) in self.seen or self._owner.attempt.dry_run:
             return
-        # If the cache's selectors exclude the child, a later reconcile would not have seen the child in advance either,
-        # so postponing would not help.
+        # If the cache's selectors exclude the child, the cache will not have the child when a later reconcile starts
+        # either. Postponing the write would then not help.
         if self._engine.kinds[stored.api_version, stored.kind].cache.selects(stored):
             self._owner.delays.append(_SEEN_SECONDS)
             raise Postponed("it has changed during the reconcile, so the next reconcile applies its manifest")

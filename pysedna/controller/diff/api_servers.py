@@ -2,7 +2,7 @@
 
 The requests of other Kubernetes clients are encrypted, so we cannot distinguish their writes from their reads. But
 every client has to connect first, whichever library it uses and whenever it was created. So the module `guard` does not
-let other clients connect to these addresses.
+let other clients connect to the addresses of API servers.
 """
 
 from __future__ import annotations

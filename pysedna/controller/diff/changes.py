@@ -73,7 +73,7 @@ def change_of(
 
 
 def rejection_of(child: ChildId, entry: RecordedObject | None, reason: str, redact: Redact) -> Change:
-    """Return the change for a rejected write. If the write reached the server, `entry.after` holds its manifest."""
+    """Return the `Change` for a rejected write. If the write reached the server, `entry.after` is the request body."""
     found: Iterator[FieldChange] = iter(())
     if entry is not None and entry.before is not None and entry.after is not None:
         found = differences(_visible(child, entry.before, is_new=True), _visible(child, entry.after, is_new=True))

@@ -1,4 +1,4 @@
-"""`Decoy`: a fake API server. Environment variables direct subprocesses to it instead of to the real API server.
+"""`Decoy`: a fake API server. Environment variables make subprocesses use the decoy instead of the real API server.
 
 We cannot see the connections of another process, but kubectl, helm and the client libraries all find their cluster
 through the same environment variables. The decoy has no credentials and forwards nothing. It only reports each request.

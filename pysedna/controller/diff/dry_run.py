@@ -30,7 +30,8 @@ from pysedna.controller.helpers.changes import merge_patch, rebase
 from pysedna.controller.loop.seen_secrets import SECRET
 
 # The subresources that a preview is allowed to read and to write. Requests for all other subresources are rejected.
-# Some of them might ignore the dry-run option. Others, such as proxy, can act on a pod or a node even with GET.
+# Some of those other subresources might ignore the dry-run option. Some, such as proxy, can act on a pod or a node even
+# with GET.
 _READABLE, _WRITABLE = ("", "status", "scale", "log"), ("", "status", "scale", "eviction")
 _CONNECTS = frozenset({"attach", "exec", "portforward", "proxy"})
 _MERGE_PATCH = "application/merge-patch+json"
@@ -200,8 +201,8 @@ class DryRunBackend:
         try:
             if entry.before is None:
                 return self._fetch(request, timeout)
-            # The old object still exists on the server, so send the dry run of its replacement under another name.
-            # Overwrite the end of the name instead of appending to it, because a longer name might be too long.
+            # The old object still exists on the server, so send the dry run of its replacement under another name. To
+            # get that name, overwrite the end of the real name. Appending a suffix might exceed the limit for names.
             name = entry.before["metadata"]["name"]
             alias = f"{name[:-8]}x{uuid.uuid4().hex[:7]}"
             renamed = _with_body(request, body | {"metadata": body["metadata"] | {"name": alias}})
@@ -212,8 +213,8 @@ class DryRunBackend:
                 raise
         except ApiError as error:
             # If the new object replaces a stored object, ignore the error. The old object still holds its ports and
-            # quota, and may be the cause. This does not hide an invalid manifest: the code that replaces a child has
-            # already validated the new manifest before deleting the old object.
+            # quota, which may have caused the error. Ignoring the error does not hide an invalid manifest, because the
+            # code that replaces a child has already validated the new manifest before deleting the old object.
             if entry.before is None and not recording.would_resolve(error.message):
                 raise
         else:
@@ -227,8 +228,8 @@ class DryRunBackend:
             return self._fetch(request, timeout)
         # The managedFields of an object decide which fields a server-side apply removes. An earlier write in this
         # reconcile has changed the managedFields. That write was a dry run, so the server still has the old
-        # managedFields and would compute a wrong result. We therefore compute the result locally. We then send it as a
-        # merge patch, so that the server validates it and adds defaults.
+        # managedFields and would compute a wrong result. We therefore compute the result of the apply locally. We then
+        # send that result as a merge patch, so that the server validates the object and adds defaults.
         patch = merge_patch(before, fields.after_apply(before, _body(request), ours, fields.of_others(after, manager)))
         request = replace(request, verb="patch", content_type=_MERGE_PATCH, query={"fieldManager": manager})
         return self._fetch(_with_body(request, patch), timeout)

@@ -232,14 +232,14 @@ def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Ob
 
     def is_outdated(ordinal: int) -> bool:
         # If the StatefulSet's status is out of date, we cannot tell the pod's revision. Assume that the pod is outdated
-        # if a partition or OnDelete has held back its update so far. Ignore the other pods: if they are outdated, they
-        # restart with or without our change.
+        # if a partition or OnDelete has held back its update so far. Treat a pod that was not held back as up to date.
+        # If such a pod is in fact outdated, it restarts with or without the previewed change.
         if not _is_observed(before):
             return not _is_released(old, ordinal)
         if (pod := pods.get(ordinal)) is not None and pod.deletion_timestamp is None:
             return bool(pod.labels.get("controller-revision-hash") != update_revision)
-        # The pod is missing or terminating, and is about to be created again. If its ordinal is below the partition, it
-        # gets the old revision.
+        # The pod is missing or terminating, and is about to be created again. If the pod's ordinal is below the
+        # partition, the new pod gets the old revision.
         return not _is_released(old, ordinal) and current_revision != update_revision
 
     running = {*_ordinals(old), *pods}
@@ -255,9 +255,9 @@ def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Ob
 def _of_scaling(child: ChildId, new: Json, running: set[int]) -> Effects:
     """Return what happens to the pods outside the new range of ordinals, and to their PersistentVolumeClaims.
 
-    To delete a claim, the StatefulSet controller makes the pod the owner of the claim. This works only while the pod
-    exists. So if a pod is already gone, its claims are kept, even if the retention policy changes to Delete. If a pod
-    is still terminating, its claims are deleted.
+    To delete a claim, the StatefulSet controller makes the claim's pod the owner of the claim. The controller can do so
+    only while the pod exists. So if a pod is already gone, its claims are kept, even if the retention policy changes to
+    Delete. If a pod is still terminating, its claims are deleted.
     """
     removed = [f"{child.key.name}-{ordinal}" for ordinal in sorted(running) if ordinal not in _ordinals(new)]
     if removed and _deletes_claims(new, "whenScaled"):

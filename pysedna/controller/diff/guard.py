@@ -1,8 +1,8 @@
 """Keeps the operator's own code from changing anything while it is previewed.
 
-By default, the operator's code can neither open connections nor start programs. If the user allows side effects, it can
-do both, but it still cannot reach a cluster except through pysedna's own clients. Other connections to an API server
-are rejected (see `ApiServers`), and subprocesses are directed to a fake API server (see `Decoy`).
+By default, the operator's code can neither open connections nor start programs. If the user allows side effects, the
+code can do both, but it still cannot reach a cluster except through pysedna's own clients. Other connections to an API
+server are rejected (see `ApiServers`), and subprocesses are directed to a fake API server (see `Decoy`).
 
 The guard prevents accidents, but it is not a sandbox. It relies on Python's audit hooks. These hooks do not see what C
 libraries do, and code can evade them deliberately.
@@ -48,8 +48,9 @@ def restrict_process(dry_run: DryRun, *, allow_side_effects: bool, kubeconfig: s
 
     The restriction cannot be undone, so it also covers threads that keep running after the preview.
 
-    The caller must send one request with a pysedna client before it imports the operator. From that request, the audit
-    hook learns the address through which the cluster is reached, and can then block other clients from using it.
+    The caller must send one request with a pysedna client before it imports the operator. This function installs an
+    audit hook, which learns the cluster's address from that request. The hook can then block other clients from
+    connecting to that address.
 
     :param allow_side_effects: allow subprocesses, and connections to anything but an API server
     :param kubeconfig: the file that the user has chosen, if any
@@ -72,7 +73,8 @@ class _Guard:
         self._dry_run, self._servers, self._decoy = dry_run, servers, decoy
 
     def audit(self, event: str, arguments: tuple[Any, ...]) -> None:
-        # Check name lookups too. No other event shows the host name, and a host may have many IP addresses.
+        # Check DNS lookups as well as connections. No other audit event shows the host name, and a host may have many
+        # IP addresses.
         if event == "socket.getaddrinfo":
             self._check_address(*arguments[:2])
         elif event in _CONNECTIONS:

@@ -1,8 +1,8 @@
 """`Recording`: what the dry runs of one reconcile would have stored. No I/O.
 
 The server does not store the result of a dry run, but the reconcile continues as if the write had happened. For
-example, it may put the checksum of a changed Secret into a pod template. So we use the recording to make the
-reconcile's later reads and writes behave as if the earlier writes had been stored.
+example, the reconcile may put the checksum of a changed Secret into a pod template. So we use the `Recording` to make
+the reconcile's later reads and writes behave as if the earlier writes had been stored.
 """
 
 from __future__ import annotations
@@ -86,7 +86,8 @@ class Recording:
             obj = Object.from_dict(after)
             if request.namespace in ("", obj.namespace) and labels.matches(obj.labels) and selector.matches(obj):
                 items.append(after)
-        # Sort the items as the server does. Otherwise a checksum of the list could differ from that of a real run.
+        # Sort the items as the server does. The reconcile function might compute a checksum of the list, and that
+        # checksum must be the same as in a real run.
         return page | {"items": sorted(items, key=lambda item: str(Object.from_dict(item).key))}
 
     def defined_resource(self, api_version: str, kind: str, plural: str) -> ResourceInfo | None:

@@ -73,9 +73,9 @@ class Summary:
 def with_later_reconcile(first: Preview, later: Preview) -> Preview:
     """Return `first`, extended by the changes that only the `later` reconcile would make.
 
-    The later reconcile sees the status that the first reconcile produced. Because nothing has been stored, the later
-    reconcile also repeats the changes of the first. Generated values may differ in the repetition. So two changes count
-    as the same if they touch the same fields, whatever the values are.
+    The later reconcile sees the status that the first reconcile produced. Because a dry run stores nothing, the later
+    reconcile also repeats the changes of the first reconcile, possibly with different generated values. So two changes
+    count as the same if they touch the same fields, whatever the values are.
     """
 
     def outline(change: Change) -> Change:

@@ -109,8 +109,8 @@ class Runner:
     def preview(self, target: Target) -> Preview:
         """Reconcile one object as a dry run. An exception from a reconcile function becomes the `error` of the result.
 
-        A function may record a step in the status, and act on it in its next reconcile. So if the status changes, the
-        object is reconciled again with the new status, to see whether that leads to other changes.
+        A reconcile function may record a step in the object's status, and act on that record in the next reconcile. So
+        if the status changes, the object is reconciled again with the new status, to find any further changes.
 
         :raises ControllerError: a function hangs. The caller must then stop previewing, because later writes of the
             hanging function would appear in the previews of other objects
@@ -129,7 +129,9 @@ class Runner:
         A child's tracking label holds the name of the reconciler that manages the child. If a controller of this
         manager already manages any child of a target, that target is skipped.
         """
-        self._dry_run.recording = Recording()  # otherwise the lists would include children that were only previewed
+        # Start an empty recording of dry runs. Otherwise the list requests below would also return children that were
+        # only previewed and do not exist.
+        self._dry_run.recording = Recording()
         names: dict[str, set[str]] = {target.obj.uid: set() for target in targets}
         ours = {each.name for each in self._controllers}
         for controller in self._controllers:

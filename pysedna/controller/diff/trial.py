@@ -87,8 +87,8 @@ class Trial:
 
 def _check_finished(children: ChildSet, *, owns_kinds: bool) -> None:
     """Raise if the reconcile function has returned, but might do more in a real run than the dry run has shown."""
-    # If the function has called `apply_children` with check=False, a failed deletion raises no exception and is not
-    # listed in `outcomes`. Raise its error here.
+    # If the function has called `apply_children` with check=False, a failed deletion of a child raises no exception and
+    # is not listed in `children.outcomes`. So raise the error of such a deletion here.
     if errors := [error for error in children.failures.errors if not children.has_failed_with(error)]:
         raise errors[0]
     outcomes = children.outcomes.values()

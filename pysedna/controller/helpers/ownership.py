@@ -148,7 +148,8 @@ def create_or_update(
     `Context.get`). If the cached object turns out to be stale, the object is read again from the server.
 
     If you pass no `owner`, this function checks the owner references that `desired` contains or that `mutate` sets.
-    These references must not replace the existing object's controller. They may add an owner only if `adopt` is True.
+    These references must not replace the existing object's controller reference, and may give that object an additional
+    owner only if `adopt` is True.
 
     >>> from pysedna.testing import FakeClient
     >>> maps = FakeClient().resource("v1", "ConfigMap")
@@ -221,7 +222,7 @@ def _write(
     if draft == current.to_dict():
         return current, "unchanged"
     # `mutate` may have replaced the metadata. Restore the resourceVersion, because we have checked the owners only for
-    # that version. The write then fails if the object has changed since.
+    # that version of the object. The server then rejects our write if the object has changed since we read it.
     draft["metadata"]["resourceVersion"] = current.resource_version
     stored = resource.replace(draft)
     return stored, "unchanged" if stored.resource_version == current.resource_version else "updated"
@@ -279,7 +280,7 @@ def _write_finalizers(resource: Resource[ModelT], obj: Object, finalizers: list[
 
 
 def write_checked(resource: Resource, key: ObjectKey, known: Object | None, write: Callable[[Object | None], T]) -> T:
-    """Call `write` with the `known` state of an object, and retry with the live state if that state was stale.
+    """Call `write` with the `known` state of an object. If `known` is stale, retry with the state on the server.
 
     A state of None means that the object does not exist.
     """
@@ -294,8 +295,9 @@ def write_checked(resource: Resource, key: ObjectKey, known: Object | None, writ
 def _with_all_finalizers(obj: ObjectLike, finalizer: str) -> Object:
     """Validate the arguments of `add_finalizer` or `remove_finalizer`, and return `obj` as an `Object`.
 
-    The patch that these functions send replaces the whole list of finalizers. So `obj` must have a resourceVersion and
-    all finalizers of that version. Otherwise the patch would remove the finalizers of other controllers.
+    Both functions send a patch that replaces the whole list of finalizers. So `obj` must have a resourceVersion, and
+    must list every finalizer that the object had at that resourceVersion. Otherwise the patch would remove the
+    finalizers of other controllers.
     """
     if not finalizer:
         raise ValueError('finalizer: expected a name such as "example.com/cleanup", got ""')

@@ -82,7 +82,8 @@ class Attempt:
         self.resync_within = math.inf
         """Seconds after which the key is reconciled again.
 
-        Unlike with `requeue_after`, this timer is cancelled if the key is reconciled earlier for another reason.
+        Unlike the timer of `Result.requeue_after`, this timer is cancelled if the key is reconciled earlier for another
+        reason.
         """
         self._guard = Guard(self.clock, self.deadline, self.gate, self.log)
         self._writes = WritesInFlight()
@@ -111,8 +112,8 @@ class Attempt:
     def close(self) -> None:
         """Reject further writes, and block until the writes in flight have returned. Called after the reconcile.
 
-        A write of a cancelled coroutine may still be running on a thread. It must finish before the next reconcile of
-        the key starts.
+        A write request of a cancelled coroutine may still be running on a thread. That request must finish before the
+        next reconcile of the same key starts.
         """
         self._writes.close()
 

@@ -38,8 +38,9 @@ class Backlog:
     def release(self) -> None:
         """Queue the keys that were held back.
 
-        A key that `add` has already queued because of its high priority is not queued again. Its reconcile reads from
-        synced caches, so it already sees the objects that the later initial events report.
+        A key that the method `add` has already queued because of its high priority is not queued again. The reconcile
+        of such a key reads from synced caches, so it sees every cached object, even an object whose initial event has
+        not been delivered yet.
         """
         with self._lock:
             priorities, self._priorities = self._priorities or {}, None

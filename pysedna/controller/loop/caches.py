@@ -67,7 +67,7 @@ class Cache:
         return bool(allowed) and all(map(self.informer.is_current, allowed))
 
     def _allowed_namespaces(self) -> list[str]:
-        """Return the namespaces of the cache. Omit a namespace if it is out of date because we may not read it."""
+        """Return the namespaces of the cache, except those that are stale because the server forbids reading them."""
         informer = self.informer
         sources = zip(informer.namespaces, informer.status().sources, strict=False)
         forbidden = FailureKind.FORBIDDEN.value
@@ -165,7 +165,7 @@ class CachedReader:
         If `key` is None or has no name, all objects of the kind are read from the server instead of the caches.
         """
         # Record only kinds that are cached. A long-running task (see `Manager.task`) may write new objects of other
-        # kinds for months, and `_written` would keep growing.
+        # kinds for months, and our record of the written objects (`_written`) would keep growing.
         if any(self._with_content(kind)):
             self._written.setdefault(kind, set()).add(key if key and key.name else None)
 
@@ -205,7 +205,7 @@ class CachedReader:
         raise CacheMiss
 
     def cache(self, kind: GroupVersionKind) -> Cache:
-        """Return the first cache of this kind. Raises LookupError if there is none."""
+        """Return the controller's cache of `kind` (the first, if it has several). Raises LookupError if it has none."""
         for cache in self._caches:
             if cache.kind == kind:
                 return cache

@@ -145,7 +145,8 @@ class Controller:
         self._lock = threading.Lock()
         self._running: set[ObjectKey] = set()
         self._gained: set[int] = set()  # the buckets (shards) newly assigned to us, whose keys are not queued yet
-        # Pairs of an optional kind that is not served and the number of times its informer has listed it. See `tick`.
+        # One pair for each optional kind that the server does not serve: the kind, and how many times its informer has
+        # listed the kind successfully. The method `tick` uses these pairs to notice that a kind has been removed.
         self._missing: set[tuple[GroupVersionKind, int]] = set()
         self._fatal: BaseException | None = None
 
@@ -261,8 +262,8 @@ class Controller:
         """
         # If a kind without objects is removed from the server, no watch event reports the removal. So we check whether
         # more kinds are missing than at the last tick. That check alone would overlook a kind that was installed, seen
-        # by a reconcile, and removed again between two ticks. In that case the kind's informer has sent one more
-        # successful list request, so we also compare the number of these requests.
+        # by a reconcile, and removed again between two ticks. While such a kind was installed, its informer listed it
+        # successfully. So we also check whether the number of successful lists has changed since the last tick.
         absent = [cache for cache in self.caches if cache.is_absent()]
         missing = {(each.kind, sum(source.snapshots for source in each.informer.status().sources)) for each in absent}
         if missing - self._missing:
@@ -338,8 +339,9 @@ class Controller:
         def enqueue(key: ObjectKey, event: Event, priority: int) -> None:
             if not should_queue(key):
                 return
-            # A watch of another kind may map an event to a key outside the cache of the reconciled kind. Drop such a
-            # key. If the object is missing only because the cache lags behind, its own event will queue the key later.
+            # A watch of another kind may map an event to a key whose object is not in the cache of the reconciled kind.
+            # Drop such a key. If the object is missing only because the cache lags behind, the add event of that object
+            # will queue the key later.
             if mapped and not (self.cache.has(key) if self._selected_only else self.cache.covers(key)):
                 return
             if _log.isEnabledFor(logging.DEBUG):
@@ -370,8 +372,8 @@ class Controller:
             except ShutDown:
                 return
             try:
-                # Mark the key as running before checking `_is_ours`. Otherwise `hand_over` could miss a reconcile that
-                # has passed the check and is about to start.
+                # Mark the key as running before checking that it belongs to this replica. Otherwise `hand_over`, which
+                # gives keys to another replica, could miss a reconcile that has passed the check and is about to start.
                 with self._lock:
                     self._running.add(key)
                 # Check `stop` too, because a queue that is shutting down still hands out the keys that were ready.

@@ -150,7 +150,7 @@ def _serve(started: Future[asyncio.AbstractEventLoop], pool: ThreadPoolExecutor)
 async def _supervise(awaitable: Awaitable[object], attempt: Attempt) -> object:
     """Await `awaitable`, and cancel it once `attempt.check` reports a timeout, a shutdown or a lost lease.
 
-    The checks run from a timer, because a second task would cost more iterations of the event loop.
+    A timer calls `attempt.check`, because a separate asyncio task for the checks would cost more event loop iterations.
     """
     task = asyncio.current_task()
     assert task is not None

@@ -22,7 +22,11 @@ _REMINDER_SECONDS = 600.0  # time until the same failure is logged again
 
 
 class FailureLog:
-    """Logs the same failure of a key only every ten minutes, and each traceback only once. Thread-safe."""
+    """Logs failed reconciles. Thread-safe.
+
+    If a key keeps failing with the same error, the error is logged only every ten minutes. Each traceback is logged
+    only once.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self.count = 0

@@ -26,7 +26,7 @@ from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.caches import CachedReader
 from workqueue import Clock
 
-# The cache is small, because a decoded response is used only briefly.
+# The decoder gets only a small field cache, because a decoded response is used only briefly.
 _decode = ObjectDecoder(cache=FieldCache(1 << 16)).object
 
 

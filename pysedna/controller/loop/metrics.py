@@ -130,7 +130,7 @@ class ProcessRegistry(CollectorRegistry):
 
 
 def _names(family: Metric) -> set[str]:
-    # The name in the HELP and TYPE lines, which are written even for a family without samples.
+    # `header` is the metric name in the HELP and TYPE lines of a scrape. Even a family without samples has these lines.
     header = f"{family.name}_total" if family.type == "counter" else family.name
     return {family.name, header, *(sample.name for sample in family.samples)}
 

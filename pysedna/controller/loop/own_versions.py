@@ -60,8 +60,8 @@ class OwnVersions:
     def absorb(self, old: Object | None, new: Object) -> bool:
         """Return whether the event that changed `old` into `new` needs no reconcile for now.
 
-        That is the case if our own writes caused the event. It is also the case while we are writing the object: the
-        event is then held back until the response shows who caused it.
+        An event needs no reconcile if our own writes caused it. An event that arrives while we are writing the object
+        needs no reconcile yet: it is held back until the response to our write shows who caused the event.
         """
         with self._lock:
             if (held := self._held.get(new.key)) is not None:

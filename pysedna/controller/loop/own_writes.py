@@ -129,6 +129,6 @@ def _wait_for_write(cache: Cache, stored: Object, timeout: float) -> None:
 def _until(is_listed: Callable[[], bool], wait: Wait) -> Wait:
     """Return a function that calls `wait`, unless the cache has relisted since the write.
 
-    If the cache has relisted after the write, it either shows the write already, or will never get an event for it.
+    A cache that has relisted after the write either shows the write already, or will never get a watch event for it.
     """
     return lambda timeout: None if is_listed() else wait(timeout)

@@ -38,8 +38,8 @@ from workqueue import Clock, Statistics, WorkQueue
 
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
-# How long a worker waits for the caches to show the writes of a key's previous reconcile. If the caches are still
-# behind, the key is queued again with this same delay.
+# How many seconds a worker waits for the caches to show the writes of a key's previous reconcile. If the caches are
+# still behind after that wait, the key is queued again with a delay of `_CACHE_SECONDS`.
 _CACHE_SECONDS = 1.0
 _SYNC_SECONDS = 10.0  # how long a reconcile waits for a cache to sync, if its controller does not watch that cache
 _ABANDONED = Decision(Ending.ABANDONED)

@@ -26,7 +26,7 @@ RunAll = Callable[[Sequence[Task]], None]
 
 THREADS = 16
 _FAST = 0.005  # seconds; if a request takes less than this, the server is considered fast
-_FAST_FOR = 1.0  # seconds for which the server is considered fast after it has answered a request within `_FAST`
+_FAST_FOR = 1.0  # after one request has taken less than `_FAST`, the server is considered fast for this many seconds
 
 
 def one_by_one(tasks: Sequence[Task]) -> None:
@@ -65,7 +65,7 @@ class RequestPool:
         helpers = []
         with suppress(RuntimeError):  # the pool is closed
             for _ in range(count):
-                # The copied context carries the reconcile's tracing span to the helper.
+                # Copy the context variables, so that the helper thread sees the reconcile's tracing span.
                 helpers.append(self._threads.submit(copy_context().run, self._work_off, remaining))
         return helpers
 

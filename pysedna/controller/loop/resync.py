@@ -29,8 +29,8 @@ class Resync:
         self._period, self._now = period or math.inf, now
         self._lock = threading.Lock()
         self._due: dict[ObjectKey, float] = {}
-        # The few keys that were scheduled for less than a full period. `take_due` checks these keys on every call, but
-        # scans all keys only `_SCANS` times per period.
+        # The few keys whose resync is due after less than a full period. The method `take_due` checks these keys on
+        # every call, whereas it checks the other keys only `_SCANS` times per period.
         self._early: set[ObjectKey] = set()
         self._next_scan = -math.inf
         self._random = random.Random()

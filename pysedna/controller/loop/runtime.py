@@ -75,8 +75,8 @@ class Runtime:
     def opened(self, stop: threading.Event | None = None) -> Iterator[None]:
         """Keep the lifespans open for the duration of the ``with`` block.
 
-        Several such blocks may overlap. The first block enters the lifespans. The last block to end exits the lifespans
-        and closes the event loop.
+        Several ``with runtime.opened()`` blocks may overlap. The block that begins first enters the lifespans. The
+        block that ends last exits the lifespans and closes the event loop.
 
         :param stop: when set, cancels an async lifespan that is still starting
         """

@@ -29,7 +29,7 @@ Map = Callable[[Object], Iterable[ObjectKey]]
 @checked
 @dataclass(frozen=True, kw_only=True)
 class CacheOptions:
-    """Selects the objects that a controller caches, and their fields, like controller-runtime's ``cache.ByObject``.
+    """Selects which objects a controller caches, and which of their fields, like controller-runtime's ``ByObject``.
 
     `Watch` and `Owns` take the same keywords. Controllers that give the same options share a cache.
 
@@ -41,7 +41,7 @@ class CacheOptions:
     :param managed_fields: keep metadata.managedFields, even if the client drops them
     :param transform: called on each object before it is cached. It must be fast, and must not change the object's key
     :param optional: let the controller run even if the server does not serve the kind. When the server starts to serve
-        the kind, the controller reconciles all its objects again
+        the kind, the controller again reconciles every object that it is responsible for
     """
 
     labels: Labels = None
@@ -90,8 +90,8 @@ class Owns(CacheOptions):
         override this for a single child, annotate it with ``pysedna.io/keep`` ("true" or "false") or with
         ``helm.sh/resource-policy: keep``
     :param strict: if True, a manifest is rejected if it has an unknown field, a duplicate port or a duplicate
-        environment variable. Server-side apply does the same. If False, a new child is created despite such a mistake,
-        but applying the same manifest to an existing child still fails
+        environment variable. Server-side apply rejects such a manifest too. If False, a new child is created despite
+        such a mistake, but applying the faulty manifest to an existing child still fails
     :param ready: a readiness check to use instead of `readiness`. It takes a child (a model if `kind` is a class), and
         returns a bool or a `Readiness`
     :raises ValueError: the options contradict each other
@@ -194,7 +194,8 @@ def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event, int], None]
 def mapped_keys(to_keys: Map, obj: Object) -> Iterable[ObjectKey]:
     """Call the map of a `Watch`, and return the keys for `obj`.
 
-    Raises TypeError if the map returns a single key instead of a list. The parts of that key would be taken for keys.
+    Raises TypeError if the map returns a single key instead of a list of keys. Otherwise the caller would iterate over
+    the single key, and mistake its parts for keys.
     """
     keys = not_coroutine(to_keys(obj), "map")
     is_list = isinstance(keys, Iterable) and not isinstance(keys, str | ObjectKey | Mapping)
@@ -212,8 +213,8 @@ def initial_priority(obj: Object) -> int:
     """Return the queue priority of an object that a controller finds at startup.
 
     An object gets priority 0 if it is being deleted, or if its generation is greater than the observedGeneration in its
-    status. An object without a status may be new, or its kind may have no status. Because we cannot tell which, such an
-    object ranks below changed objects and above unchanged objects.
+    status. An object without a status may be new, or may be of a kind that has no status. Because we cannot tell these
+    two cases apart, an object without a status ranks below changed objects and above unchanged objects.
     """
     if obj.deletion_timestamp is not None:
         return 0

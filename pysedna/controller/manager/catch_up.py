@@ -28,7 +28,7 @@ class CatchUpMonitor:
     """A background job on the leader that ends once the caches have caught up with the server after the election.
 
     The monitor raises if, after `max_wait` seconds, a cache has an error and no controller can work. The manager then
-    stops and releases the Lease. Another replica can then take over, and its caches may be in better shape.
+    stops and releases the Lease, so that another replica, whose caches may work, can take over.
 
     :param can_work: returns whether any controller of the leader has the caches that it needs
     """

@@ -36,9 +36,9 @@ class Declarations:
         self._lock = threading.Lock()
         self._webhooks: dict[str, Webhook] = {}  # by path
         self._conversions: list[Conversion] = []
-        # A permit says which verbs are needed on a kind. The permits may depend on the scope and the subresources of
-        # the kind. We learn these only when the caller passes the CRDs to `permissions`. So we store functions that
-        # compute the permits later.
+        # A permit says which RBAC verbs are needed on a kind. The permits may depend on the kind's scope and
+        # subresources, which we learn only when the caller passes the CRDs to the method `permissions`. So we store
+        # functions that compute the permits later.
         self._permits: list[Callable[[Resources], Iterable[Permit | RolePermit]]] = []
         after_fork(self, Declarations._after_fork)
 
@@ -128,7 +128,7 @@ class Declarations:
         Role or ClusterRole, pass that role as a dict or a model, without verbs. The role's rules are then added to the
         controller's own permissions. Passing a RoleBinding or ClusterRoleBinding adds the verb "bind" on the role that
         it refers to. Passing a ClusterRole with an ``aggregationRule`` adds "escalate" and "bind" on that ClusterRole.
-        Be aware that these two verbs would let the controller give itself any permission.
+        Be aware that the verbs "escalate" and "bind" would let the controller give itself any permission.
 
         :param kind: a model class, an (api_version, kind) pair, a role or a binding
         :param verbs: RBAC verbs, such as "get". `Resource.replace` needs "update". `Resource.apply` needs "patch", and
@@ -163,8 +163,8 @@ class Declarations:
 
         Each function gets its own copy of an object, and returns an instance of the other class with the `spec` filled
         in. The metadata is copied for you. The status is copied too, if it has the same schema in both versions. If the
-        other version has no field for a value, save the value in an annotation on the object that the function
-        receives. In the function that converts back, pop that annotation and restore the value.
+        target version has no field for a value, let your function save the value in an annotation on its argument. In
+        the function for the opposite direction, remove that annotation and restore the value.
 
         The functions run on every replica and on several threads, even before the caches have synced. They must not
         make requests. If a function raises, the API request that needed the conversion fails. See

@@ -202,8 +202,8 @@ class Campaign:
             now = f"{holder} leads now" if holder not in ("", self.identity) else "no other process leads yet"
             if holder == SHARDED:
                 now = "the other replicas take over"
-            # Record the event only if the lookup succeeded. If the API server is unreachable, the event could not be
-            # sent either, and trying would delay the exit.
+            # Record a Kubernetes event about the lost lease only if we could read the Lease. If the API server is
+            # unreachable, the event could not be sent either, and trying would delay the exit.
             self._record(leadership, "Warning", f"lost the lease: {leadership.lost}")
         self._on_failure(LeadershipLost(f"{self.identity} lost the {self._lease}: {leadership.lost}; {now}"))
 

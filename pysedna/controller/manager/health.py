@@ -160,7 +160,7 @@ class HealthServer:
 
 
 class _Server(ThreadingTCPServer):
-    """A server with one thread per connection, within `_LIMITS`.
+    """A server with one thread per connection. `_LIMITS` bounds the connections, their memory and their request time.
 
     To evict a client, the server shuts down the client's socket. The thread that is blocked on that socket then ends.
     """

@@ -87,7 +87,8 @@ class Lifecycle:
         self.events = EventBroadcaster(client, on_result=PrometheusEventMetrics(registry))
         self.runtime = Runtime(owner, name, partial(self._on_failure, Runtime.name))
         self._base_runnables = RunnableGroup(name, self._on_failure)
-        # A lifespan's failure is kept here, because nobody reads `_inbox` during shutdown.
+        # The failure of a lifespan is kept here, because nobody reads the manager's message queue (`_inbox`) during
+        # shutdown.
         self._lifespan_failure: RunnableFailed | None = None
         self._base_runnables.add(self.runtime)
         self.others = RunnableGroup(f"{name}-others", self._on_failure)
@@ -225,8 +226,8 @@ class Lifecycle:
         self._wait_for_caches(stop)
 
     def _catch_up(self) -> None:
-        # The watches may have stalled while this replica was on standby. If so, the client's idle connections are
-        # probably dead too.
+        # The watches may have stalled while this replica was on standby. If they have stalled, the client's idle
+        # connections are probably dead too.
         self._client.drop_idle_connections()
         self._informers.catch_up()
         self._start_monitor()
@@ -257,8 +258,8 @@ class Lifecycle:
     def required_informers(self) -> list[SharedInformer]:
         """Return the informers that have to sync.
 
-        An informer is left out if the server does not serve its kind, and every controller that uses it has declared
-        the kind optional.
+        An informer is left out if two things are true: the server does not serve the informer's kind, and every
+        controller that uses the informer has declared the kind optional.
         """
         caches = [cache for controller in self._controllers() for cache in controller.caches]
         absent = {cache.informer for cache in caches if cache.is_absent()}

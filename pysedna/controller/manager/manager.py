@@ -221,8 +221,8 @@ class Manager(Declarations):
         After the function has run, the library stores the status of the copy. Other changes to the copy are not stored.
         An exception is recorded as a Warning event. For a custom kind, the library also sets observedGeneration and the
         Ready condition in the status. If the function raises, Ready reports the exception. Otherwise Ready reflects the
-        readiness of the children, unless the function sets Ready itself. The function may be `async`. Its return value
-        and its exceptions have the same meaning as for a `Reconciler`.
+        readiness of the children, unless the function sets Ready itself. The function may be `async`. The library
+        treats the function's return value and exceptions as described in `Reconciler`.
 
         :param kind: a model class, or (api_version, kind). With a pair, the functions get dicts
         :param reconcile: makes the actual state match the object's desired state, see `Context.apply_children`
@@ -247,8 +247,8 @@ class Manager(Declarations):
         :param report_status: if False, the library adds nothing to the status. Use this if the status belongs to
             another program or follows its own conventions
         :param forget: called instead of `reconcile` with the key of an object that is gone, has left the cache or
-            moves to another replica. Use it to drop the state that this process holds for the object. It needs no
-            finalizer, and may be called for a key that never existed
+            moves to another replica. Use this function to drop the state that this process holds for the object. The
+            function needs no finalizer, and may be called with the key of an object that never existed
         :param while_paused: called instead of `reconcile` while the object has the annotation ``pysedna.io/paused``,
             see `is_paused`. Use it to report the pause yourself if your status has its own conventions. The function
             should change nothing but the status
@@ -281,8 +281,8 @@ class Manager(Declarations):
                 spec, own, queue=queue, cache_of=self._watched.cache, clock=self._clock, verdicts=self._verdicts
             )
             controller = self._add_controller(name, handler, queue, [*handler.watches, *watches], owned, options)
-        # A standby replica has the same paused objects in its cache as the leader. The standby reports 0, so that the
-        # sum of the metric over all replicas is correct.
+        # A standby replica has the same paused objects in its cache as the leader. So the standby reports 0 in the
+        # metric that counts paused objects. Otherwise a sum over all replicas would count each object several times.
         is_leader_only = self._lifecycle.controller_group(controller.needs_leadership) is self._lifecycle.leaders
         is_active = self.is_leader if is_leader_only else lambda: True
         is_ours = self._lifecycle.key_filter(controller.needs_leadership)
@@ -322,8 +322,8 @@ class Manager(Declarations):
         :param min_interval: the minimum number of seconds between two reconciles of an object, however often the object
             changes or the reconcile fails
         :param event_delay: returns how many seconds to wait after an event before its key is reconciled, so that one
-            reconcile handles several events. If several events delay the same key, the delay that ends first applies.
-            The function runs in the event handler, so it must be fast
+            reconcile handles several events. If several events ask for different delays of one key, the key is
+            reconciled when the earliest delay ends. The function runs in the event handler, so it must be fast
         :param needs_leadership: if False, the controller runs on every replica and reconciles all keys, even if the
             manager is sharded
         :raises DuplicateName: another controller has this name
@@ -553,8 +553,8 @@ class Manager(Declarations):
 
         Raises NotLeading if the manager has not been elected yet, or runs without leader election.
 
-        In a sharded manager, all replicas reconcile, but only one replica is the leader. The term's fencing token then
-        protects the writes of the leader's runnables, but not the writes of reconciles.
+        In a sharded manager, all replicas reconcile, but only one replica is the leader. The fencing token of the
+        `Leadership` then protects only the writes of runnables that run on the leader, not the writes of reconciles.
         """
         if self._campaign is None:
             raise NotLeading(f"manager {self.name!r} runs without leader election")

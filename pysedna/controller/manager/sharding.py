@@ -75,7 +75,7 @@ class Sharding:
         self._confirmation: Future[None] | None = None
         self._has_gained_lead = False
         self._next_warning = self._last_best = 0.0
-        self._lock = threading.Lock()  # guards the three attributes below
+        self._lock = threading.Lock()  # guards `_ability`, `_last_able` and `_is_leaving`
         self._ability, self._last_able, self._is_leaving = Ability.NONE, 0.0, False
         register_buckets(registry, lambda: len(self._buckets))
 
@@ -139,9 +139,9 @@ class Sharding:
     def _check_lead(self) -> None:
         """Raise if this replica should give up the leadership to a replica whose caches work better.
 
-        The replica gives up when another replica has reported a higher `Ability` for a whole lease duration. The
-        runnables of a leader cannot be started a second time, so this replica could never lead again. It therefore ends
-        its process, as a leader does in ordinary leader election.
+        This replica gives up the leadership when another replica has reported a higher `Ability` for a whole lease
+        duration. The runnables of a leader cannot be started a second time, so this replica could never lead again. The
+        replica therefore ends its process, as a deposed leader does in an election without sharding.
         """
         now = self._clock.now()
         if not self._has_gained_lead or self._is_leaving or self._ability >= self._elector.highest_ability:

@@ -1,12 +1,12 @@
 """Turns SIGTERM and SIGINT into a request to stop.
 
 A Python signal handler runs between two instructions of the main thread, which may hold any lock at that moment. So the
-callback of `on_signals` must not acquire a lock. The manager passes `SimpleQueue.put`, which is safe as it is
-reentrant.
+callback of `on_signals` must not acquire a lock. The manager's callback is `SimpleQueue.put`, which is reentrant and
+therefore safe in a signal handler.
 
-A forked child gets the previous signal handlers back. Otherwise the child would ignore SIGTERM, and `multiprocessing`
-could not end its workers. The signals are blocked during the fork, because Python discards a signal that arrives before
-the child has started to run.
+In a forked child process, the signal handlers from before `on_signals` are restored. Otherwise the child would ignore
+SIGTERM, and `multiprocessing` could not end its workers. SIGTERM and SIGINT are blocked during the fork, because Python
+discards a signal that arrives before the child has started to run.
 """
 
 from __future__ import annotations

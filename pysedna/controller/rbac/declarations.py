@@ -83,13 +83,15 @@ def controller_permits(
 ) -> Iterator[Permit]:
     """Yield the permits that a controller needs for these watches. They do not cover the writes of its reconcile."""
     for watch in (own, *watches):
-        # `Context.get` needs the verb "get" when a cache cannot answer. This verb reveals no more than "list" does.
+        # `Context.get` needs the verb "get" when a cache cannot answer. Granting "get" exposes no additional data,
+        # because the watch already needs "list".
         yield for_selected(watch.kind, watch, ["list", "watch"] if watch.metadata_only else ["get", "list", "watch"])
     namespaced = resources[own.kind].namespaced
     yield for_selected(own.kind, own, ["get"])  # to read the object again after a conflict
     yield Permit(_EVENT, _RECORD, own.namespaces if namespaced else "default")
     if any(resources[child.kind].namespaced or not namespaced for child in owns):
-        # The admission plugin OwnerReferencesPermissionEnforcement requires this permission to set blockOwnerDeletion.
+        # To set blockOwnerDeletion on a child, the admission plugin OwnerReferencesPermissionEnforcement requires
+        # "update" on the owner's subresource "finalizers".
         yield for_selected(own.kind, own, ["update"], "finalizers")
 
 

@@ -14,7 +14,7 @@ from informers.support import checked
 
 VERBS = (
     *("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"),
-    # The API server checks these verbs as an additional step while it handles a request with another verb.
+    # The following verbs are not request types. The API server checks them in addition to a request's own verb.
     *("approve", "attest", "bind", "escalate", "impersonate", "sign", "use"),
 )
 RBAC_GROUP = "rbac.authorization.k8s.io"

@@ -13,7 +13,7 @@ Definition = ObjectLike | ResourceInfo
 
 _CLUSTER_SCOPED = {
     *((GroupVersionKind(*kind).group, kind[1]) for kind, traits in TRAITS.items() if "cluster" in traits),
-    # These review kinds are missing from TRAITS, which lists only kinds that the server stores.
+    # TokenReview and SubjectAccessReview are missing from the table TRAITS, which lists only kinds that are stored.
     ("authentication.k8s.io", "TokenReview"),
     ("authorization.k8s.io", "SubjectAccessReview"),
 }

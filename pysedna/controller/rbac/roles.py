@@ -2,7 +2,7 @@
 
 Kubernetes prevents privilege escalation. To write or bind a role, a user must hold all of the role's permissions, or
 have the verb ``escalate`` or ``bind`` on the role. These two verbs give more power than the role's own permissions do.
-So this module asks for the two verbs only where it has no other choice.
+So this module asks for ``escalate`` and ``bind`` only where it has no other choice.
 """
 
 from __future__ import annotations
@@ -35,7 +35,8 @@ class RolePermit:
     def permissions(self, resources: Resources, default_namespaces: Sequence[str] | None) -> Iterator[Permission]:
         """Yield the needed permissions once for each namespace.
 
-        The namespace is set even for a cluster-scoped resource, just as a Role may list such a resource.
+        Each permission gets the namespace even if its resource is cluster-scoped, because a namespaced Role may list
+        cluster-scoped resources too.
         """
         namespaces = (default_namespaces or "") if self.namespace is None else self.namespace
         for namespace in [namespaces] if isinstance(namespaces, str) else namespaces:

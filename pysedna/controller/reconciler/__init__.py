@@ -1,8 +1,8 @@
 """`Manager.reconciler`: decodes an object, calls the user's function, and manages its status, children and finalizer.
 
 The module `object_events` decides which events cause a reconcile. The module `reconciler` then reads the object and
-creates three helpers that last for this one reconcile. An `OwnerHandle` holds the latest version of the object and
-sends all writes to the object. A `ChildSet` manages the children, and a `StatusSession` manages the status.
+creates three helpers that last for this one reconcile. An `OwnerHandle` holds the latest version of the object, and
+every write of that object goes through it. A `ChildSet` manages the children, and a `StatusSession` manages the status.
 `Reconciliation.run` uses these helpers in the following steps:
 
 1. Store the status changes that the previous reconcile could not save.
@@ -10,7 +10,8 @@ sends all writes to the object. A `ChildSet` manages the children, and a `Status
 3. Call the user's function with a copy of the object, see `call`. The function applies its children through the package
    `children`.
 4. Prune the children that are no longer desired.
-5. Compute the Ready condition (`status`), and write it together with the function's changes (`status_writer`).
+5. Compute the Ready condition (module `status`), and write it together with the function's changes to the status
+   (module `status_writer`).
 
 For an object that is being deleted and has our finalizer, `Finalization.run` calls `finalize` instead. When that
 function has finished, we delete the children that cannot be left to the garbage collector, and remove the finalizer.
@@ -23,8 +24,8 @@ An object with the annotation pysedna.io/paused skips all these steps. The modul
 Invariants:
 
 - The work queue gives a key to one worker at a time, and only that worker uses the object's `record.Record`.
-- The function may change its copy of the object, but only changes to the status are stored. They are merged with what
-  other clients have written in the meantime, and are stored even if the function raises.
-- An unchanged status is not written. When we write the status, we drop the resulting event, see `object_events`.
+- The user's function may change its copy of the object, but only changes to the status are stored. These changes are
+  merged with what other clients have written in the meantime, and are stored even if the function raises.
+- An unchanged status is not written. The watch event of our own status write causes no reconcile, see `object_events`.
 - Our finalizer is removed last. If a step fails or the process dies, `finalize` is called again.
 """

@@ -36,15 +36,15 @@ class ReportFailure:
 
     def _report(self, error: Exception) -> None:
         obj = self._session.baseline.seen
-        # A conflict usually means only that we wrote from an outdated copy. For a child, however, the library has
-        # already retried with a fresh copy. So if the write of a child raises a conflict, it is a real rejection.
+        # A conflict usually means only that we wrote from an outdated copy. When the write of a child conflicts,
+        # however, the library retries with a fresh copy. So a child's conflict that arrives here counts as a failure.
         is_rejection = self._children.failures.has_escalated(error)
         stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict") and not is_rejection
         is_abandoned = stale or results.decide(error).ending is results.Ending.ABANDONED
         # A conflict or a cancellation is not a failure of the object, so it gets no event and no Ready=False. We still
         # save the status changes that the function has made so far.
-        # We do the same if we no longer manage the object and the last part of its cleanup hits a temporary error. Our
-        # finalizer may already be gone, and then no later reconcile would clear the reported failure.
+        # We also report no failure if we no longer manage the object and the last part of its cleanup hits a temporary
+        # error. Our finalizer may already be gone, and then no later reconcile would clear a reported failure.
         if is_abandoned or (self._children.pruner.has_pruned_all and is_temporary(error)):
             self._try(self._session.write_without_report)
             return

@@ -52,7 +52,7 @@ class ObjectEvents:
         self._delays: TTLCache[ObjectKey, float] = TTLCache(math.inf, _RESET_AFTER, clock.now)
 
     def observe(self, event: Event) -> None:
-        """Remember the deletion policy that an event shows, because the cache may not show it when we reconcile."""
+        """Remember the deletion policy that an event shows. By the time we reconcile, the cached object may lack it."""
         obj = event.object
         if event.new is None:
             self.deletions.pop(obj.uid, None)
@@ -77,12 +77,12 @@ class ObjectEvents:
             return True
         if pause_changed(event) or opts_in_or_out:
             # The object was paused or resumed, or the result of `manages` has changed. Predicates that filter updates
-            # must not hide such a change, but predicates that exclude the whole object still apply. To get both, we
-            # show the event to the predicates as an add event.
+            # must not hide such a change, but predicates that exclude the whole object still apply. So we present the
+            # event to the predicates as an add event, which an update filter lets pass.
             added = Event(EventType.ADD, None, new, event.reason)
             return new.key in self._reconciled or all(predicate(added) for predicate in self._predicates)
-        # Ignore the event of our own status or finalizer write. It would trigger a reconcile at once, before
-        # `requeue_after` has passed. But if a webhook changed other fields in the same request, we have to reconcile.
+        # Ignore the event of our own status or finalizer write. That event would trigger a reconcile at once, before
+        # `requeue_after` has passed. But if a webhook changed other fields during our write, we have to reconcile.
         if old is not None and self._versions.absorb(old, new) and _user_part(old) == _user_part(new):
             return False
         if old is None or not self._spec.reports_status or new.key not in self._reconciled:
@@ -130,7 +130,8 @@ def _only_reports(old: Object, new: Object) -> bool:
 def _user_part(obj: Object) -> Json:
     """Return `obj` without the fields that our own writes change.
 
-    Comparing the results shows whether a mutating webhook changed other fields during one of our writes.
+    The caller compares the results for the old and the new version of an object. A difference shows that a mutating
+    webhook changed other fields during one of our writes.
     """
     data = obj.to_dict()
     ours = dict.fromkeys(("resourceVersion", "managedFields", "generation", "finalizers"))

@@ -40,7 +40,8 @@ from pysedna.controller.reconciler.verdicts import Verdicts
 from workqueue import Clock, WorkQueue
 
 _log = logging.getLogger(__name__)
-# For this long, we expect that a timed-out request may still take effect. The server gives up after 60 seconds.
+# For this many seconds after a request has timed out on our side, we assume that the server may still carry it out.
+# The API server itself gives up on a request after 60 seconds.
 _LATE_SECONDS = 300.0
 _PAUSED = "paused"  # the only value in the index of the paused objects
 _LOADING = Result(requeue_after=0.1)
@@ -92,14 +93,15 @@ class ObjectReconciler:
         self._lock = threading.Lock()
         # The owners that we have recently finalized. A child may still appear for them, because a create request can
         # take effect after it has timed out. If that child has no owner reference, the garbage collector ignores it, so
-        # we must delete it. If the owner has opted out of being managed, we must delete even a child with a reference.
+        # we must delete it. An owner that has only opted out of being managed still exists, so we must delete its late
+        # child even if the child has an owner reference.
         self._awaiting: TTLCache[ObjectKey, Object] = TTLCache(math.inf, _LATE_SECONDS, clock.now)
 
     def count_paused(self, is_ours: KeyFilter) -> int:
         """Return how many of this replica's objects are paused. Thread-safe."""
         paused = self._cache.by_index(self._paused_index, _PAUSED)
-        # Count an object as managed if it has an entry in `_records`. If we called `manages` here instead, an exception
-        # for one object would fail the whole metrics scrape.
+        # Count an object as managed if we keep a `Record` for it. If we called the user's function `manages` here
+        # instead, an exception for one object would fail the whole metrics scrape.
         return sum(is_ours(obj.key) for obj in paused if self.spec.manages is None or obj.key in self._records)
 
     def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
@@ -132,8 +134,8 @@ class ObjectReconciler:
         if obj.deletion_timestamp is not None:
             if not is_finalizing:
                 return None
-            # The cache shows a deletion before the event is delivered to us, and the event may be the only evidence of
-            # whether to orphan the children. So wait for the event.
+            # The cache shows that an object is being deleted before the watch event is delivered to us. That event may
+            # be the only evidence of whether the deletion orphans the children, so wait for the event.
             if obj.uid not in self._events.deletions:
                 return _LOADING
         owner, children, session = self._begin(obj, record, attempt)
@@ -146,8 +148,8 @@ class ObjectReconciler:
         finally:
             if children.needs_another_reconcile():
                 self._queue.add(key)
-            # Remember the owner even after an error, so that we can delete children that appear late. The request that
-            # removes the finalizer may have timed out on our side and still have succeeded.
+            # Remember that we have finalized this owner even after an error, so that we can delete children that appear
+            # late. The request that removes the finalizer may have timed out on our side and still have succeeded.
             if children.pruner.has_pruned_all or (record.unanswered and children.pruner.may_delete_outside):
                 with self._lock:
                     self._awaiting[obj.key] = obj

@@ -93,8 +93,8 @@ class Reconciliation:
         if not self._spec.owns:
             return None  # the reconciler owns no kinds, so the function has no children left to apply
         # The function returned before applying all children. observedGeneration still advances, so tools such as
-        # kstatus would read an old Ready=True as success for the new spec. So set the reason of Ready to NotApplied,
-        # unless the function maintains its own Ready condition, or an earlier failure is still unresolved.
+        # kstatus would read an old Ready=True as success for the new spec. So set the reason of Ready to NotApplied.
+        # Skip this if the function maintains its own Ready condition, or if an earlier failure is still unresolved.
         baseline = self._session.baseline
         if status.has_current_ready_of_function(baseline.stored, baseline.seen.generation):
             return None

@@ -26,9 +26,9 @@ class Record(Memory):
         self.unsaved: Change | None = None
         """The function's changes to the status, if a temporary error kept the server from storing them."""
         self.left: Sequence[ChildId] = ()
-        """The children about which we have already warned that they are no longer desired but were not deleted."""
+        """Children that are no longer desired but were not deleted, and that we have already warned about."""
         self.pause: Verdict | None = self.verdict
-        """If this value has the reason Paused, we have already recorded the Kubernetes event that reports the pause."""
+        """Used to report a pause only once: if its reason is Paused, we have already recorded the Kubernetes event."""
         self.status_error: type[Exception] | None = None
         """The type of the error of the last failed status write. A repeated error is not logged as a warning again."""
 

@@ -85,8 +85,9 @@ class ReconcilerSpec:
     def is_managed(self, obj: Object) -> bool:
         """Return `manages(obj)`, or True if the option `manages` is not set. Exceptions from `manages` propagate."""
         result = self.manages is None or self.manages(obj)
-        # Require a real bool. If `manages` lacks a `return`, its None would count as False and prune the children of
-        # all objects. If `manages` is async, its coroutine would count as True.
+        # Require a real bool. If the user's function `manages` lacks a `return`, it returns None. That would count as
+        # False, and we would prune the children of all objects. An async `manages` returns a coroutine, which would
+        # count as True.
         expect(isinstance(result, bool), "the result of manages", "True or False", result)
         return result
 
@@ -106,7 +107,7 @@ class ReconcilerSpec:
             # Check for a deletion first, so that an exception in `manages` cannot block the deletion.
             return is_deleted or not self.is_managed(obj)
         # A finalizer from `former_finalizers` does not prove that the object was ours, because all operators built on
-        # kopf use the same finalizer. So also ask `manages`.
+        # kopf use one and the same finalizer name. So also check that the user's function `manages` accepts the object.
         return is_deleted and not self.finalizers.isdisjoint(finalizers) and self.is_managed(obj)
 
     def permits(self, options: CacheOptions, resources: Resources) -> Iterator[Permit]:
@@ -131,7 +132,7 @@ class ReconcilerSpec:
                 yield Permit(kind, verbs, child.namespaces, subresource)
 
     def _is_noted(self, child: Owns, resources: Resources) -> bool:
-        """Return whether the owner may need our finalizer, or a list of completed Jobs, for a child of this kind."""
+        """Return whether a child of this kind may need bookkeeping on its owner: our finalizer, or completed Jobs."""
         outside = child.namespaces is not None or not resources[child.kind].namespaced
         kind = kind_of(child.kind)
         return (kind.group, kind.kind) in (CRD, ("batch", "Job")) or (outside and resources[self.kind].namespaced)

@@ -19,7 +19,7 @@ READY, CHILDREN_LEFT, CHILDREN_PAUSED = "Ready", "ChildrenLeft", "ChildrenPaused
 RECONCILE_FAILED, FINALIZE_FAILED, DECODE_FAILED = _FAILURES = ("ReconcileFailed", "FinalizeFailed", "DecodeFailed")
 _CHILD_FAILED, _CHILD_NOT_READY, _CHILDREN_READY = "ChildFailed", "ChildNotReady", "ChildrenReady"
 _FINALIZING, _NOT_APPLIED, _PAUSED = "Finalizing", "NotApplied", "Paused"
-# The worst reason comes first.
+# The reasons of the Ready condition, beginning with the most severe.
 _REASONS = (_PAUSED, *_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _FINALIZING, _NOT_APPLIED, _CHILDREN_READY)
 CONDITIONS, GENERATION, CONDITION_GENERATION = "conditions", "observedGeneration", "conditions.observedGeneration"
 # VERDICTS is a pseudo field that stands for the library's conditions Ready, ChildrenLeft and ChildrenPaused. If a kind
@@ -174,8 +174,8 @@ def _with_ready(conditions: list[Json], stored: Json | None, verdict: Verdict | 
     if verdict is not None:
         value = "Unknown" if verdict.reason in (_NOT_APPLIED, _PAUSED) else str(verdict == ALL_READY)
         return _with(conditions, {"type": READY, "status": value, **verdict._asdict()})
-    # We have nothing to report in Ready. A failed reconcile always reports its error, so this reconcile has not failed.
-    # Remove a Ready condition in which we reported an earlier failure or pause.
+    # We have nothing to report in Ready. That means this reconcile has not failed, because a failed reconcile always
+    # reports its error. So if Ready still holds our report of an earlier failure or pause, remove the condition.
     return [each for each in conditions if each != stored or each.get("reason") not in (*_FAILURES, _PAUSED)]
 
 
@@ -193,8 +193,8 @@ def _with_children(conditions: list[Json], report: Report) -> list[Json]:
 def _with_signed(conditions: list[Json], name: str, verdict: Verdict, reconciler: str) -> list[Json]:
     """Set a condition, or remove it if there is no message.
 
-    Several reconcilers may reconcile the same object. So the message ends with the name of the reconciler that wrote
-    it, and the other reconcilers leave the condition alone.
+    Several reconcilers may reconcile the same object. So the condition's message ends with the name of the reconciler
+    that wrote the condition, and a reconciler does not touch a condition that bears another reconciler's name.
     """
     signature = f" ({reconciler})"
     present = next((condition for condition in conditions if condition["type"] == name), None)

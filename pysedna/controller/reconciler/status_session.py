@@ -121,8 +121,8 @@ class StatusSession:
             combined = self.shared.verdicts.combine(owner.obj, spec.name, verdict)
             has_failed = verdict is not None and verdict.is_failure
             sets_ready = not has_failed and combined is not None and self.function_sets_ready()
-            # The cleanup may have failed because a cache of children cannot be read. Looking up the paused children
-            # would then fail in the same way, so skip the lookup.
+            # If the cleanup of a deleted object has failed, the cause may be that a cache of children cannot be read.
+            # Looking up the paused children needs those caches too and would also fail, so skip the lookup.
             paused = None if has_failed and owner.latest.is_deleted else self._children.paused()
             return Report(spec.name, None if sets_ready else combined, left, paused)
 
@@ -135,7 +135,8 @@ class StatusSession:
     def write_pause(self, verdict: Verdict) -> None:
         """Report in the Ready condition that the object is paused.
 
-        All reconcilers of the object report the same pause, so their verdicts need not be combined as in `write`.
+        All reconcilers of the object report the same reason and message for a pause. So, unlike the method `write`,
+        this method does not have to combine the reports of several reconcilers.
         """
         report = Report(self.shared.spec.name, verdict if self.shared.spec.reports_status else None)
         self._store(self.change(), lambda: report, self._attempt.client)
@@ -176,8 +177,8 @@ class StatusSession:
         return None if before == after or desired == stored else {"status": merge_patch(stored, desired)}
 
     def _warn_of_remaining_children(self, left: Sequence[ChildId]) -> None:
-        # Warn only once. After a restart `record.left` is empty, but the stored ChildrenLeft condition then shows that
-        # we have already warned.
+        # Warn only once about children that are no longer desired but were not deleted. After a restart, our in-memory
+        # list of these children is empty, but the stored ChildrenLeft condition shows that we have already warned.
         if left and left != self.record.left and status.describe_left(left) not in str(status_of(self.baseline.seen)):
             self._owner.warn(status.CHILDREN_LEFT, status.describe_left(left))
         self.record.left = left

@@ -146,7 +146,8 @@ class StatusWriter:
         return True
 
     def _write_without_report(self, change: Change, error: InvalidError) -> None:
-        # The error may also mention a required field that the function has not set yet. `give_up` ignores such fields.
+        # The server's error may also mention a required field that the user's function has not set yet. That does no
+        # harm, because `ReportedFields.give_up` ignores fields that the library does not write.
         rejected = _rejected_fields(error)
         if change.old != change.new:
             self._write(change, None, ())
@@ -229,8 +230,8 @@ def _with_report(
     if has_subresource:
         return dated(fields=fields, generation=seen.generation)
     # Without the status subresource, every status write increments the generation. If our conditions had an
-    # observedGeneration, each write by another client would make us write again, and our write would in turn make that
-    # client's conditions outdated. So leave observedGeneration out of the conditions.
+    # observedGeneration, each status write by another client would make it outdated, and we would write again. Our
+    # write would in turn make that client's conditions outdated. So leave observedGeneration out of the conditions.
     fields -= {status.CONDITION_GENERATION}
     # If the spec has changed during the reconcile, report the generation that the user's function has seen.
     if content_of(current) != content_of(seen):

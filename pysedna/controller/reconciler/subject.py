@@ -32,8 +32,9 @@ def has_status(kind: Kind) -> bool:
 class Subject:
     """A decoded copy of an object. The attribute `model` is an instance of `kind`, or a dict.
 
-    The object may itself be a child of another object, and then has our tracking labels and annotations. They are
-    removed from the copy, because reconcile functions often copy an object's labels to selectors and pods.
+    The object may itself be a child of another object, and then has our tracking labels and annotations. These labels
+    and annotations are removed from the copy, because reconcile functions often copy an object's labels to selectors
+    and pods.
 
     :raises UndecodableObject: the object does not match the class `kind`
     """
@@ -55,8 +56,9 @@ class Subject:
     def sets_ready(self, *, or_keeps: bool) -> bool:
         """Return whether the user's function has set the Ready condition itself.
 
-        The function may set Ready to the value that it already had. With a `Status` model we can detect that, because
-        `Status.set` creates a new condition object. With other models, we have to judge by the condition's reason.
+        The function may set Ready to the value that Ready already had. With a `Status` model we can detect even such a
+        call, because `Status.set` creates a new condition object. With other models, such a call leaves no trace, so
+        `or_keeps` decides whether to judge by the condition's reason.
 
         :param or_keeps: also return True for an unchanged Ready condition that the library did not write
         """
@@ -87,8 +89,9 @@ def _decode(obj: Object, kind: Kind) -> Any:
             return from_object(obj, kind)
         data = obj.to_dict()
     except MalformedObjectError as error:
-        # Remove the object's repr from the message, because the repr contains the resourceVersion. We store the message
-        # in the status. If it contained the resourceVersion, each status write would change the message again.
+        # Remove the object's repr from the error message, because the repr contains the resourceVersion. We store the
+        # error message in the status. Each status write changes the resourceVersion, so a message that contained the
+        # resourceVersion would be outdated after every write.
         raise UndecodableObject(str(error).replace(repr(obj), f"cannot decode {obj.key}")) from None
     return data | {"status": data.get("status") or {}}
 

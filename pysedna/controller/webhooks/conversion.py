@@ -114,8 +114,8 @@ def needs_conversion(definition: Mapping[str, Any]) -> bool:
 def convert(obj: Json, api_version: str, conversions: Iterable[Conversion]) -> Json:
     """Return `obj` converted to `api_version`. `obj` itself is not changed.
 
-    All conversions lead to or from one version, the hub. If neither version is the hub, the object is converted in two
-    steps, through the hub. Exceptions from the conversion functions propagate.
+    All conversions lead to or from one version, the hub. If neither the object's version nor `api_version` is the hub,
+    the object is converted in two steps, through the hub. Exceptions from the conversion functions propagate.
 
     :raises LookupError: there is no conversion for one of the versions
     :raises MalformedObjectError: the object, or what a function returns, does not match its class
@@ -140,7 +140,7 @@ def convert(obj: Json, api_version: str, conversions: Iterable[Conversion]) -> J
 def encode(model: object) -> Json:
     """Encode a model like `to_json`, but keep None in nullable fields.
 
-    If the null were dropped, the field would be missing or would get its default value.
+    If such a None were dropped, the field would be missing from the converted object, or would get its default value.
     """
     cls: type = type(model)
     data = to_json(model)
@@ -193,9 +193,9 @@ def _call(function: Callable[[Any], Any], obj: Json, source: type, target: type)
 def _metadata(obj: Json, before: Json, after: Json, result: Json) -> Json:
     """Return the metadata of `obj`, with the conversion function's changes to labels and annotations.
 
-    The API server allows a conversion to change no other metadata. `before` and `after` are the conversion function's
-    argument before and after the call, and `result` is its return value. `before` and `after` lack any metadata that
-    the argument's class does not declare.
+    The API server allows a conversion to change only the labels and annotations in the metadata. `before` and `after`
+    are the conversion function's argument before and after the call, and `result` is the function's return value.
+    `before` and `after` lack any metadata that the argument's class does not declare.
     """
     metadata = dict(obj.get("metadata", {}))
     for field in ("labels", "annotations"):

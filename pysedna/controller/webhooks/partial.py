@@ -42,7 +42,10 @@ def _lacks_required(value: Any, schema: Json) -> bool:
 
 
 def _common(fields: Json, source: Json, target: Json, path: str, lost: list[str]) -> Json:
-    """Return the fields that mean the same in both schemas. If another field has a value, append its path to `lost`."""
+    """Return the fields that mean the same in the schemas `source` and `target`.
+
+    If a field that is not returned has a value, its path is appended to the list `lost`.
+    """
     result = {}
     for name, value in fields.items():
         old, new = _field(source, name), _field(target, name)

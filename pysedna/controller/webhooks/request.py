@@ -24,9 +24,11 @@ class Denial(NamedTuple):
 @checked
 @dataclass(kw_only=True, slots=True)
 class AdmissionRequest(Generic[T]):
-    """The second argument of the functions of `Manager.webhook`. It collects their denials and warnings.
+    """The second argument of each function that is registered with `Manager.webhook`.
 
-    Create one to call such a function in a test:
+    The request collects the denials and warnings of the webhook function.
+
+    To call a webhook function in a test, create a request yourself:
 
     >>> request = AdmissionRequest()
     >>> request.deny("must be at most 10, got 11", field="spec.replicas")
@@ -47,7 +49,7 @@ class AdmissionRequest(Generic[T]):
     user: str = ""
     """The name of the user who sent the request."""
     groups: tuple[str, ...] = ()
-    """The groups of that user."""
+    """The groups of the user who sent the request."""
     dry_run: bool = False
     """Whether the request is a dry run that stores nothing, as with ``kubectl apply --dry-run=server``."""
     denials: list[Denial] = field(default_factory=list)
@@ -55,7 +57,7 @@ class AdmissionRequest(Generic[T]):
     warnings: list[str] = field(default_factory=list)
     """The message of each call of `warn`."""
     lifespans: Values = field(default_factory=dict, repr=False)
-    """The value of each function that was passed to `Manager.lifespan`. `state` looks its argument up here."""
+    """The value that each function passed to `Manager.lifespan` has yielded. The method `state` reads this mapping."""
 
     def state(self, lifespan: Lifespan[V]) -> V:
         """Return the value that a lifespan function has yielded, such as a connection pool.

@@ -1,4 +1,4 @@
-"""`Webhook`: one function that an API server calls for the writes to one kind."""
+"""`Webhook`: a function that the API server calls when an object of a given kind is written."""
 
 from __future__ import annotations
 

@@ -36,9 +36,9 @@ Int64: TypeAlias = Annotated[int, Meta(ge=0, extra_json_schema={"format": "int64
 ConditionStatus: TypeAlias = Literal["True", "False", "Unknown"]
 OpenObject: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=_OPEN)]
 
-# The API server checks that a list with this annotation is not empty, but the decoder does not. An object with an empty
-# list may have been stored under a more lenient CRD, such as Sedna's own. The decoder must accept such an object, so
-# that the object's controller can report the problem in a condition.
+# If a list is annotated with NOT_EMPTY, the API server rejects an empty list, but the Python decoder accepts it. An
+# object with an empty list may have been stored under a more lenient CRD, such as Sedna's own. The decoder must accept
+# such an object, so that the object's controller can report the problem in a condition.
 NOT_EMPTY = Meta(extra_json_schema={"minItems": 1})
 
 PodTemplate: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=pod_template.SCHEMA)]

@@ -100,8 +100,8 @@ class LearningCondition(Condition, frozen=True, kw_only=True):
 class LearningStatus(Base, frozen=True, kw_only=True):
     """The observed state. The last entry in `conditions` describes the current state of the job.
 
-    While the job is waiting to train, `enoughSamplesTime` is the time since which its Dataset has had enough new
-    samples.
+    While the job is waiting to train, `enoughSamplesTime` is the time at which the job's Dataset first had enough new
+    samples to trigger a training.
     """
 
     conditions: list[LearningCondition] | None = None

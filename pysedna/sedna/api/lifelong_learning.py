@@ -1,4 +1,4 @@
-"""The LifelongLearningJob resource: learns new tasks without forgetting the known ones."""
+"""The LifelongLearningJob resource: a job that learns new tasks without forgetting the tasks that it already knows."""
 
 from __future__ import annotations
 

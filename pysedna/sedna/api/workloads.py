@@ -149,7 +149,7 @@ class ServiceStatus(WorkloadStatus, frozen=True, kw_only=True):
 
 
 class CompletionStatus(WorkloadStatus, frozen=True, kw_only=True):
-    """The status of a job that runs to completion, except for its conditions."""
+    """The status fields, other than `conditions`, of a job that runs to completion."""
 
     phase: Phase | None = None
     succeeded: Count | None = None

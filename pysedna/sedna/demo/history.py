@@ -50,7 +50,10 @@ class History:
             self._check_duplicates(obj, seconds)
 
     def replace(self, kind: str, listed: list[Object], seconds: float) -> None:
-        """Add the events that turn the known objects of `kind` into `listed`, the complete result of a list request."""
+        """Add the watch events that bring the history up to date with a list request for the objects of `kind`.
+
+        :param listed: all objects that the list request has returned
+        """
         present = {obj.key for obj in listed}
         for obj in self.live(kind):
             if obj.key not in present:
@@ -82,7 +85,7 @@ class History:
         return list(self._live.values())
 
     def includes(self, kind: str, listed: Sequence[Object], version: str) -> bool:
-        """Return whether the history is at least as recent as the response to a list request.
+        """Return whether the history already contains all changes that the response to a list request reflects.
 
         :param listed: the objects of `kind` in the response
         :param version: the resourceVersion of the response
@@ -133,8 +136,8 @@ def worker_place(pod: Object) -> Hashable | None:
     job = next((uid for kind in JOB_KINDS if (uid := pod.labels.get(f"{kind}.sedna.io/uid"))), None)
     if job is None:
         return None
-    # Include the revision, because after a change of the template or the Deployment, the new pod is allowed to start
-    # while the old pod is still terminating.
+    # Include the Deployment's revision in the key. After the pod template or the Deployment has changed, the new pod is
+    # allowed to start while the old pod is still terminating, so these two pods are not duplicates.
     owner = pod.controller if _is_replica(pod) else None
     revision = None if owner is None else (owner.uid, pod.labels.get("pod-template-hash"))
     return job, environment(pod).get("WORKER_NAME"), revision

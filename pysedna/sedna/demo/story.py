@@ -34,8 +34,8 @@ WORKERS = ("aggregation-0", "train-0", "train-1")
 CHILD_KINDS = {"Pod": "v1", "Service": "v1", "Deployment": "apps/v1", "ReplicaSet": "apps/v1"}
 IMPOSSIBLE_COUNT = 99
 NEW_DATASET, NEW_SAMPLES = "new-surface-defects", 500
-# The garbage collector looks for new kinds only every 30 s. Until it has found a kind, it does not notice that owners
-# of that kind were deleted.
+# Kubernetes' garbage collector looks for new kinds only every 30 seconds. Until it has found a kind, it does not notice
+# when an object of that kind is deleted, and so does not delete the object's children.
 COLLECTION_SECONDS = 60.0
 
 
@@ -44,7 +44,7 @@ class Sites:
     """The prepared data of the learning examples.
 
     :param directory: the directory in which the cluster keeps the files of its nodes
-    :param alone: for each node, the accuracy of a model that was trained on the data of that node alone
+    :param alone: for each node, the accuracy of a model that was trained only on the data of that node
     :param small: the accuracy of the small model
     """
 
@@ -125,8 +125,8 @@ def trainer_is_deleted(story: Story) -> str:
     second = _wait_for_worker(story, "train-0", unlike=hit)
     _check_same_place(story, first, second)
 
-    # The two deletes should happen within one second, so try up to three times. A busy machine might be too slow in
-    # every attempt. The step passes anyway, and its result shows the actual time.
+    # The trainer should be deleted twice within one second, so try up to three times. A busy machine might be too slow
+    # in every attempt. The step passes anyway, and its result shows the actual time between the two deletes.
     for _ in range(3):
         again, took = _delete_twice(story, first.name)
         hit |= again
@@ -206,7 +206,7 @@ def edge_node_is_cut_off(story: Story) -> str:
     """
     node = _wait_for_worker(story, "train-0")["spec"]["nodeName"]
     job, new = _edge_key(story, "federatedlearningjob", JOB), _edge_key(story, "dataset", NEW_DATASET)
-    url = f"/data/{NEW_DATASET}/index.txt"  # a local controller is sent only the datasets that it can open
+    url = f"/data/{NEW_DATASET}/index.txt"  # the manager sends a Dataset to a node only if the node can open its URL
     story.edge.connect(node, {url: NEW_SAMPLES})
     story.edge.wait_for("to receive the job", lambda received: job in received)
     story.edge.report_round(job, 1)
@@ -239,7 +239,8 @@ def manager_dies(story: Story) -> str:
     began = story.recorder.seconds()
     story.managers.kill(leader)
     hit = _delete_pod(story, victim.name)
-    # Disconnect the node first. Otherwise it may send the report before it notices that the manager is gone.
+    # Disconnect the edge node before it makes its report. Otherwise the node may send the report to the killed manager,
+    # because the node has not yet noticed that this manager is gone.
     with story.edge.offline():
         story.edge.report_round(_edge_key(story, "federatedlearningjob", JOB), 3)
     successor = story.managers.wait_for_other_holder(leader, story.timeout)
@@ -327,8 +328,8 @@ def _edge_key(story: Story, kind: str, name: str) -> Key:
 
 def _settle(story: Story, kind: str, name: str) -> None:
     # Wait until the manager has processed all earlier writes to the object, and the recorder has seen the results.
-    # To detect that without sleeping, write a wrong count to `status.active`. The manager corrects the count only after
-    # it has seen this write, and by then it has also seen all earlier writes.
+    # To detect that without sleeping, write a wrong count to `status.active`, and wait for the manager to correct it.
+    # Once the manager has seen the wrong count, it has also seen all earlier writes.
     written = story.resource(kind).patch(
         story.key(name), {"status": {"active": IMPOSSIBLE_COUNT}}, subresource="status"
     )

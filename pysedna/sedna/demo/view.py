@@ -133,7 +133,7 @@ View = PlainView | LiveView
 
 
 def pod_table(pods: Sequence[Object]) -> Table:
-    """Return a table with each pod's name, node and phase, and with the value of the setting that the demo edits."""
+    """Return a table with each pod's name, node and phase, and with the environment variable that the demo edits."""
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in ("pod", "node", "phase", "spec"):
         table.add_column(column, min_width=10, no_wrap=True)

@@ -86,8 +86,8 @@ class Claims(EdgeSink):
     """Tracks which objects each edge node should have, and which of them have been delivered. Thread-safe.
 
     :param secure: whether the connections are encrypted and authenticated. Only then can they carry credentials.
-    :param wake: called with a node's name when `next` might return a new action for that node. The internal lock of
-        this class is not held during the call.
+    :param wake: a callback that is called with a node's name when the method `next` might return a new action for that
+        node. The internal lock of this class is not held during the call.
     """
 
     def __init__(self, *, secure: bool = False, wake: Callable[[str], None] = lambda node: None) -> None:
@@ -95,7 +95,7 @@ class Claims(EdgeSink):
         self._secure = secure
         self._lock = threading.Lock()
         self._nodes: dict[str, EdgeNode] = {}
-        # Maps (node, object key) to the owners (jobs or Datasets) that need the object, each with its desired version.
+        # For each (node, object key), the jobs or Datasets that need the object, and the content that each one needs.
         self._claims: dict[tuple[str, Key], dict[Key, EdgeObject]] = {}
         self._claimed: dict[Key, set[tuple[str, Key]]] = {}
         self._claimants: set[Key] | None = set()  # the owners that have called `claim`; None after `restore`
@@ -117,7 +117,7 @@ class Claims(EdgeSink):
         self._wake(touched)
 
     def have_claimed(self, owners: Iterable[Key]) -> bool:
-        """Return whether `claim` has been called for all these owners. After `restore`, always return True.
+        """Return whether `claim` has been called for each of `owners`. Once `restore` was called, always return True.
 
         :param owners: the keys of jobs and Datasets. A call to `claim` counts even if it passed no objects.
         """
@@ -168,7 +168,7 @@ class Claims(EdgeSink):
     def on_checked(self, node: str, at: float) -> None:
         """Record that a connected node was authenticated.
 
-        The node is then allowed to receive the storage credentials that were passed to `claim` up to the time `at`.
+        The node may then receive the storage credentials that were passed to the method `claim` up to the time `at`.
 
         :param node: the name of the Node.
         :param at: the `time.monotonic()` at which the node was known to be authentic.
@@ -209,7 +209,7 @@ class Claims(EdgeSink):
         """Note that the list of a node's objects (`record`) was written to the node's ledger ConfigMap.
 
         :param node: the name of the Node.
-        :param record: the record from the `Save` that `next` returned.
+        :param record: the list of objects in the `Save` instruction that the method `next` returned.
         """
         with self._lock:
             self._node(node).on_saved(record)
@@ -222,8 +222,8 @@ class Claims(EdgeSink):
         Objects that the ledger already lists are still sent to the node.
 
         :param node: the name of the Node.
-        :param record: the record from the `Save` that `next` returned.
-        :param reason: the error message, which `withheld` includes in its result.
+        :param record: the list of objects in the `Save` instruction that the method `next` returned.
+        :param reason: the error message. The method `withheld` includes it when it explains why an object is not sent.
         :param retry: the `time.monotonic()` at which to try writing the same record again. Pass infinity to retry only
             when the node reconnects.
         """
@@ -238,8 +238,8 @@ class Claims(EdgeSink):
 
         :param node: the name of the Node.
         :param key: the object that the report is about.
-        :param needs: how much in-memory state the local controller must have for the object (see `Memory`). If the
-            local controller might have less state than this, the report is not accepted.
+        :param needs: how much in-memory state the local controller must have for the object (see `Memory`). The report
+            is not accepted if the local controller might have lost some of the required state.
         """
         with self._lock:
             state = self._node(node)
@@ -264,7 +264,7 @@ class Claims(EdgeSink):
             return {name: NodeStatus(node.connected, node.outstanding) for name, node in self._nodes.items()}
 
     def unreachable(self) -> dict[Key, set[str]]:
-        """Return the disconnected nodes of each job or Dataset. Only nodes on which it needs objects are included."""
+        """Return, for each job or Dataset, the nodes that it needs but that are currently disconnected."""
         found: dict[Key, set[str]] = {}
         with self._lock:
             for (node, _), claims in self._claims.items():

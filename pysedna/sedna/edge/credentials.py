@@ -40,7 +40,9 @@ def credential_of(obj: Object, client: Client) -> dict[str, str] | None:
 def claim_with_credentials(
     sink: EdgeSink, obj: Object, wanted: Callable[[], Mapping[str, Iterable[EdgeObject]]], recorder: EventRecorder
 ) -> str | None:
-    """Tell `sink` which objects the job or Dataset `obj` needs on the edge nodes. `wanted` returns these objects.
+    """Tell `sink` which objects the job or Dataset `obj` needs on the edge nodes.
+
+    `wanted` is a function that returns the needed objects.
 
     The storage credentials may be missing or invalid, or it may be impossible to send them securely. In these cases,
     withdraw all objects that `obj` needed, record an event, and return the event's message. Otherwise return the result

@@ -23,8 +23,8 @@ class EdgeError(Exception):
 class InsecureConnection(EdgeError):
     """An object for a node contains credentials, but the connections to the nodes are unencrypted or unauthenticated.
 
-    `EdgeSink.claim` raises this error. The failed call changes nothing, so the job or Dataset keeps the desired objects
-    from its previous call to `claim`.
+    `EdgeSink.claim` raises this error. The failed call changes nothing, so the objects that an earlier call declared
+    for the job or Dataset remain desired.
     """
 
 

@@ -53,7 +53,8 @@ class Gate:
                 raise RateLimited("too many tokens were rejected")
             try:
                 checked = await self._check(credentials)
-            # A cancelled check also counts as failed. Even if the client hangs up, the API server has got a request.
+            # A cancelled check also counts toward the limits on failed checks. Even if the client hangs up during the
+            # check, the API server has already received a request to review the client's token.
             except BaseException:
                 if self._reviews and not is_known:
                     self._failures_by_address.spend(address, now)
@@ -78,8 +79,8 @@ class Gate:
             await asyncio.to_thread(self._identity.check, credentials)
         except Rejected:
             if self._passed.get(credentials.node) == _hash(credentials):
-                # Forget the revoked token. Otherwise a client with that token could exhaust the rate limit for the
-                # node's connections.
+                # Forget that this token was accepted earlier. Otherwise a client with the revoked token could use up
+                # the node's limit on connection attempts.
                 del self._passed[credentials.node]
             raise
         return started - self.lag

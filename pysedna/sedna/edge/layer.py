@@ -42,7 +42,7 @@ KINDS = (
 """The kinds of objects that local controllers can handle."""
 
 RETRY = 2.0
-FIRST_CLAIMS = 10.0  # maximum seconds that `_wait_for_claims` waits for the first reconcile of the learning jobs
+FIRST_CLAIMS = 10.0  # maximum seconds that the edge server's start is delayed for the first reconcile of learning jobs
 _POLL = 0.1
 LEADER_LABEL = "sedna.io/serves-edge"
 RELABEL = 10.0  # seconds between checks that only the leader's pod has LEADER_LABEL
@@ -122,8 +122,8 @@ class EdgeLayer:
         while not stop.is_set():
             try:
                 # First read the ledger, which records the objects that were sent to each node. Then list which of those
-                # objects still exist. An object that is created after the list request is not lost, because the
-                # object's controller declares the object as desired.
+                # objects still exist in the cluster. An object that is created after the list request still reaches its
+                # node, because the object's controller declares the object as desired.
                 ledger = self._ledger.load()
                 existing = self._existing(ledger)
                 if self._certificate is not None:
@@ -150,7 +150,7 @@ class EdgeLayer:
                     stop.wait(_POLL)
 
     def _wait_for_claims(self, stop: threading.Event) -> None:
-        """Give the controllers time to call `claim` for each learning job that is in progress.
+        """Give the controllers time to declare (with `claim`) which nodes need each learning job that is in progress.
 
         The wait is needed when taking over from upstream Sedna's manager, which leaves no record of what it sent to the
         nodes. A node sends its queued results as soon as it connects. But the manager accepts a result only if it knows

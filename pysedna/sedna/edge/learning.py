@@ -16,10 +16,10 @@ deleted from the node and sent again:
 - After a change to the triggers, to `outputDir`, or to the URL, format or devices of a Model, the round starts over.
   This gives the job a new `EdgeObject.identity`.
 - The local controller reads the round number and the number of used samples again whenever the job is deleted and sent
-  again. The job is sent again when its identity changes, or when the local controller has less in-memory state than
-  `EdgeObject.needs` requires.
-- A change to the address or credentials of the storage changes `EdgeObject.keys`. The job is then sent again before the
-  local controller's next step.
+  again. The manager does this when the job's `EdgeObject.identity` changes. It also does this when the local controller
+  might have lost in-memory state that the job requires (`EdgeObject.needs`).
+- A change to the address or credentials of the storage changes their hash, `EdgeObject.keys`. The job is then sent
+  again before the local controller's next step.
 - The local controller keeps a pointer to the job's Dataset (`EdgeObject.dataset`). If that Dataset is deleted from the
   node, the pointer is stale, so the job is sent again.
 
@@ -123,9 +123,10 @@ def edge_learning_job(
         waiting = {"type": WAITING, "status": "True", "stage": TRAIN}
         replay = content([starting_point, waiting], never_triggered, base.get("samples", 0))
     is_new = current == (TRAIN, WAITING) and not base.get("round") and not base.get("start")
-    # When a job is deleted from a node, the local controller also deletes the hot-update directory whose path it last
-    # received with the job. Upstream Sedna's manager might have sent this job, and that manager always sends the real
-    # path. So a job with hot updates always needs `before_delete`, which replaces the real path with a dummy path.
+    # When a job is deleted from a node, the local controller also deletes the directory that is used for hot updates.
+    # It takes the path from the version of the job that it received last. That version might have come from upstream
+    # Sedna's manager, which always sends the real path. So before a job with hot updates is deleted, the manager always
+    # sends a version of the job that has a dummy path (`before_delete`).
     is_hot = spec["deploySpec"].get("model", {}).get("hotUpdateEnabled")
     return EdgeObject(
         Key.of(job),
@@ -195,7 +196,8 @@ def _hot_update_file(job: Object, shown: tuple[str, str]) -> str:
 
     When a job is deleted from the node, the local controller also deletes the directory of this file. To protect the
     directory, the real path is returned only while a new model is being handed over (the state Deploy/Running). In all
-    other states, including the state that is sent just before a delete, the path is in a directory that does not exist.
+    other states, a dummy path in a nonexistent directory is returned. In particular, the job has the dummy path just
+    before it is deleted from the node.
     """
     return (
         f"{hot_update_directory(job)}/{HOT_UPDATE_FILE}"

@@ -83,7 +83,7 @@ class _Delivery:
     :param since: the time at which the local controller acknowledged `content`.
     :param repeat: the time at which the last frame should be sent once more.
     :param keys: the hash of the storage credentials (`EdgeObject.keys`) with which the object was created on the node.
-        It is None if the object might have been created during an earlier connection.
+        The hash is None if the object might have been created during an earlier connection.
     """
 
     identity: str
@@ -104,8 +104,8 @@ class _Task:
     """A frame that should be sent at the time `due`.
 
     :param repeats: whether the same frame was sent before.
-    :param removes: whether the frame is part of deleting an object. That is true for the delete itself. It is also true
-        for the insert that sends `EdgeObject.before_delete` ahead of a delete.
+    :param removes: whether the frame is part of deleting an object. That is true for the delete frame itself. It is
+        also true for the insert frame that sends a harmless state (`EdgeObject.before_delete`) just before the delete.
     """
 
     due: float
@@ -156,7 +156,7 @@ class EdgeNode:
     def restore(self, record: Mapping[Key, str]) -> None:
         """Load the list of objects that the previous leader sent to the node. Call this before the first `connect`.
 
-        A listed object that is not desired yet is kept on the node until `release` is called for it.
+        A listed object that is not desired yet is kept on the node until the method `release` is called with its key.
         """
         self._saved = dict(record)
         self._deliveries = {key: _Delivery(identity) for key, identity in record.items()}
@@ -317,7 +317,10 @@ class EdgeNode:
             self._lose_samples(key)
 
     def on_report(self, key: Key) -> None:
-        """Record a report on an object. The report shows that the last insert was handled and need not be repeated."""
+        """Record that the node has reported on an object.
+
+        The report shows that the node has handled the object's last insert frame, so that frame is not sent again.
+        """
         delivery = self._deliveries.get(key)
         if delivery is not None and not delivery.deleted:
             self._deliveries[key] = replace(delivery, repeat=None)
@@ -336,7 +339,7 @@ class EdgeNode:
 
     @property
     def is_empty(self) -> bool:
-        """Whether this state can be dropped, because the node is disconnected and has no desired or sent objects."""
+        """Whether this `EdgeNode` can be discarded: the node is disconnected and has no desired or sent objects."""
         return not (self.connected or self._desired or self._deliveries or self._saved or self._saving)
 
     @property
@@ -376,7 +379,10 @@ class EdgeNode:
         return self._saved.get(task.send.key) != self._after_insert(task.send).identity
 
     def _task(self, key: Key, now: float) -> _Task | None:
-        """Return the next frame for an object. If no frame is needed, remove the key from `_open` and return None."""
+        """Return the next frame for an object, or None if the object needs no frame.
+
+        In the latter case, the key is also removed from `_open`, the set of objects that might still need a frame.
+        """
         if self._shares.is_waiting(key):
             self._open.discard(key)
             return None
@@ -386,10 +392,11 @@ class EdgeNode:
         if change is not None:
             if change.operation == "insert" and self._keys_since.get(key, -math.inf) > self._checked:
                 return _Task(math.inf, change)
-            # Frames with `removes` are sent first. Normally `removes` is also set on the insert of `before_delete`,
-            # which is a harmless state that precedes a delete. But if the object was not sent on this connection yet,
-            # the local controller might have restarted, and would then need the job's Models before the job. In that
-            # case, `before_delete` is scheduled like an ordinary insert.
+            # A task with the flag `removes` is part of deleting an object, and runs before other tasks. Normally the
+            # flag is also set on the insert frame that sends a harmless state (`before_delete`) just before a delete.
+            # But if the object was not sent on this connection yet, the local controller might have restarted, and
+            # would then need the job's Models before the job. In that case, the harmless state is scheduled like an
+            # ordinary insert.
             parts = delivery is not None and delivery.content is not None and self._is_outdated(key)
             removes = change.operation == "delete" or parts
             return _Task(delivery.not_before if delivery else 0.0, change, removes=removes)
@@ -397,8 +404,9 @@ class EdgeNode:
             again = Send("delete", key) if delivery.deleted else Send("insert", key, delivery.content or b"{}")
             return _Task(delivery.repeat, again, repeats=True, removes=delivery.deleted)
         if delivery is not None and delivery.deleted:
-            # If the object is created again, its insert must wait until `not_before`. Otherwise the local controller
-            # might handle the insert before the delete. Keep the entry in `_deliveries` until that time has passed.
+            # If the deleted object is created again, its insert frame must wait until the time `delivery.not_before`.
+            # Otherwise the local controller might handle the insert before the delete. So keep the object's entry in
+            # `_deliveries` until that time has passed.
             if now < delivery.not_before:
                 return _Task(delivery.not_before, Send("delete", key), repeats=True, removes=True)
             del self._deliveries[key]
@@ -455,8 +463,8 @@ class EdgeNode:
     def _save(self, record: Record) -> Save:
         """Return the instruction to write the list of the node's objects (`record`) to the node's ledger ConfigMap.
 
-        Until the write succeeds, the ConfigMap might hold either the old or the new list. So only the entries that are
-        in both lists count as saved.
+        Until the write succeeds, the ConfigMap might hold either the previously saved list or `record`. So only the
+        entries that are in both of these lists count as saved.
         """
         self._saved = {key: identity for key, identity in self._saved.items() if record.get(key) == identity}
         self._saving = True

@@ -56,8 +56,8 @@ class Memory(IntEnum):
     """
 
     UNKNOWN = 0
-    # On the current connection, the local controller has received an earlier state of the object (`EdgeObject.replay`),
-    # which made it collect the samples again.
+    # On the current connection, the local controller has received an earlier state of the object (`EdgeObject.replay`).
+    # That earlier state made the local controller collect the job's samples again.
     REPLAYED = 1
     COMPLETE = 2  # the local controller has handled the object from the start, without a reconnect in between
 
@@ -72,17 +72,18 @@ class EdgeObject:
         identity changes, the old object is deleted from the node before the new content is sent.
     :param secret: whether the content has credentials. If so, it is sent only to authenticated nodes over TLS.
     :param needs: the in-memory state that the local controller needs for its next step. If the local controller might
-        have less state than this, the object is deleted from the node and sent again.
+        have lost some of that state, the object is deleted from the node and sent again.
     :param replay: an earlier state of the object, which makes the local controller collect the same samples again. If
         set, it is sent ahead of `content` whenever the object is created on the node.
     :param before_delete: a harmless state of the object. When the object has to be replaced on the node, this state is
         sent before the delete. When a local controller deletes an object, it also removes the directories that the
         object refers to. Sending this state first protects those directories.
     :param keys: a hash of the storage credentials, which the local controller reads only once. When the hash changes,
-        the object is deleted and sent again. The replacement is postponed while `needs` is `Memory.UNKNOWN`. Workers
-        might be running then, and results that they report between the delete and the insert would be dropped. Unlike
-        a new `identity`, a new value of `keys` does not invalidate the node's reports on the object. `keys` is not
-        stored in the ledger, the ConfigMap that records which objects were sent to the node.
+        the object is deleted from the node and sent again. This is postponed while the field `needs` is
+        `Memory.UNKNOWN`, because workers might be running then. Results that the workers report while the object is
+        missing from the node would be dropped. Unlike a new `identity`, a new hash of the credentials does not
+        invalidate the node's reports on the object. The hash is not stored in the ledger, the ConfigMap that records
+        which objects were sent to the node.
     :param dataset: the Dataset from which the job gets its samples. The local controller keeps a pointer to the
         Dataset, so the job gets no more samples once that Dataset has been deleted from the node.
     :param may_exist: whether the node might already have the object although the manager has no record of sending it.
@@ -137,8 +138,9 @@ def edge_dataset(obj: Object, credential: Mapping[str, str] | None = None) -> Ed
     A local controller keeps counting samples at the URL that it first received. So a new URL gives the Dataset a new
     `identity`, which makes the manager delete the Dataset from the node and send it again.
 
-    The local controller reports a count only once, and that report can be lost with the connection. Until the status
-    has a count, the Dataset is therefore deleted from the node and sent again after each reconnect.
+    The local controller reports the number of samples only once, and that report is lost if the connection breaks. So
+    as long as the Dataset's status has no number of samples, the Dataset is deleted from the node and sent again after
+    each reconnect.
 
     :param obj: the Dataset, with its status.
     :param credential: the S3 settings from the Dataset's Secret: `s3-endpoint`, `ACCESS_KEY_ID` and so on.

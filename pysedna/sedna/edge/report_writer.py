@@ -35,8 +35,8 @@ from pysedna.sedna.edge.stages import may_change_state
 from workqueue import ItemExponentialFailureRateLimiter
 
 LIMIT = 10_000
-# The maximum number of queued reports from one node about one object. The number leaves room for one report per
-# combination of phase and status.
+# The maximum number of queued reports from one node about one object. The limit is large enough to hold one report for
+# each combination of the report fields `phase` and `status`.
 MOST = 30
 MAX_BYTES = 32 << 20  # maximum total size of all queued reports
 NODE_BYTES = 2 << 20  # no more reports are accepted from a node while its queued reports exceed this size
@@ -106,7 +106,7 @@ class ReportWriter:
             f"edge-reports-{kind.lower()}",
             (API_VERSION, kind),
             partial(self._write, kind),
-            predicates=[lambda event: False],  # ignore watch events, because only `accept` enqueues objects
+            predicates=[lambda event: False],  # ignore watch events: an object is enqueued only when a report arrives
             workers=WORKERS,
             rate_limiter=ItemExponentialFailureRateLimiter(0.05, 30.0, clock=manager.clock),
         )

@@ -106,8 +106,8 @@ def _input(given: Any, stage: str, job: Mapping[str, Any], model_url: ModelUrl) 
     directory = stage.lower()
     samples = f"data/{directory}/ROUND/FILE"
     for field, layout in (("dataURL", samples), ("dataIndexURL", samples), ("outputDir", f"{directory}/ROUND")):
-        # For training, the report must contain outputDir. Without it, the worker would fall back to the job's
-        # `spec.outputDir`, and would mount the parent of that directory.
+        # A report that starts a training must contain outputDir. If the field were missing, the training worker would
+        # fall back to the job's `spec.outputDir`, and would mount the parent of that directory.
         if given.get(field) or (stage, field) == (TRAIN, "outputDir"):
             pattern = layout.replace("ROUND", "[0-9]{1,9}").replace("FILE", r"\w+\.\w+")
             screened[field] = _below(output, given.get(field), pattern)
@@ -139,7 +139,7 @@ def _input_url(url: Any, model_urls: Sequence[str], job: Mapping[str, Any]) -> s
 def _trained_urls(job: Mapping[str, Any]) -> list[Any]:
     """Return the URLs of the models that were trained in the last completed round.
 
-    These URLs can be outside `spec.outputDir` if that field was changed after the round.
+    These URLs can be outside the job's `spec.outputDir` if the user has changed `spec.outputDir` since that round.
     """
     return [model.get("url") for model in base_models(_conditions(job))]
 
@@ -151,8 +151,8 @@ def _result(given: Any, stage: str, spec: Mapping[str, Any]) -> list[dict[str, A
     for model in _models(given):
         url, metrics = _below(spec["outputDir"], model.get("url")), model.get("metrics")
         if trigger is not None:
-            # For a deploy trigger, only the metrics of the evaluated models are used. Their URLs may be paths inside
-            # the worker's container, so a URL outside outputDir is not an error.
+            # A deploy trigger uses only the metrics of the evaluated models, not their URLs. The URL of an evaluated
+            # model may be a path inside the worker's container, so a URL outside outputDir is not an error.
             if is_number(metrics):
                 metrics = {metric_name(trigger["condition"]["metric"]): metrics}
         elif url is None:

@@ -139,7 +139,8 @@ class EdgeServer:
     def _take_worker_report(self, content_type: str, body: bytes) -> web.Response:
         if not isinstance(self._identity, AnyClient):  # workers have no credentials
             return web.Response(status=403, text="workers report to the local controller of their node\n")
-        # Require the same content type as a local controller does, so that a worker gets the same answer from both.
+        # Require the content type that a local controller requires of workers' reports. A worker then gets the same
+        # answer whether it posts to the manager or to a local controller.
         if content_type != "application/json":
             return web.Response(status=415, text=f"Content-Type: expected application/json, got {content_type}\n")
         if self._frame_rate.delay(None, time.monotonic()):
@@ -261,8 +262,8 @@ class Connection:
     async def run(self, request: web.BaseRequest, checked: float) -> web.WebSocketResponse:
         """Serve the connection until it ends.
 
-        Reports that arrived before the connection ended are still passed to `accept`, unless the client's credentials
-        were revoked.
+        Reports that arrived before the connection ended are still queued with the `accept` callback, unless the
+        client's credentials were revoked.
 
         :param checked: the `time.monotonic()` at which the client's credentials were known to be valid.
         """
@@ -298,7 +299,10 @@ class Connection:
         return True
 
     def cut(self) -> None:
-        """Close the socket immediately. The `asyncio.Event` `ended` is set once all received reports are handled."""
+        """Close the socket immediately.
+
+        The attribute `ended`, an `asyncio.Event`, is set later, once all reports that were received have been handled.
+        """
         if self._transport is not None:
             self._transport.abort()
         for pong in self._pongs.values():

@@ -25,7 +25,8 @@ def entry_size(key: Key) -> int:
 class Shares:
     """Tracks which objects have space in a node's ledger ConfigMap, and which objects are waiting for space.
 
-    The objects in `recorded` are already in the ledger, so they get space even if they exceed their namespace's share.
+    The argument `recorded` lists the objects that are already in the ledger. These objects get space even if their
+    namespace then uses more of the ledger than it is normally allowed to.
     """
 
     def __init__(self, recorded: Iterable[Key] = ()) -> None:

@@ -30,7 +30,10 @@ AT_WORK = (STARTING, RUNNING)
 DEVICES = "device_soc_versions"
 
 _FITS = {READY: (WAITING,), COMPLETED: AT_WORK, FAILED: (WAITING, *AT_WORK)}
-"""For each condition type that a node can report, the types that the job's last condition may have at that moment."""
+"""Maps each condition type that a node can report to the types that are allowed to precede it.
+
+A report is accepted only if the last condition of the job has one of the allowed types.
+"""
 
 
 def state(conditions: Sequence[Condition]) -> tuple[str, str]:
@@ -118,8 +121,8 @@ def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now:
     if isinstance(output, dict) and output.get("models"):
         data["output"] = {"models": output["models"]}
     if (stage, status) == (DEPLOY, READY) and (store := data_of(newest(conditions, TRAIN, WAITING)).get("store")):
-        # Record the round's output directory and Secret (`store`) with the deployment. The deployed model is still used
-        # after the round has ended, and the job's spec might have changed by then.
+        # Copy `store`, which holds the round's output directory and Secret, into the Deploy/Ready condition. The
+        # deployed model is still used after the round has ended, and the job's spec might have changed by then.
         data["store"] = store
     reason = "ReportedFailure" if status == FAILED else ""
     return put(conditions, stage, status, now, data=data, reason=reason, message="reported by lc")

@@ -69,7 +69,7 @@ class Cache:
     def lease(self, listing: Listing) -> Iterator[None]:
         """Take a lease, which protects the cached files in `listing` from deletion.
 
-        If the `with` block succeeds, the new lease replaces the worker's earlier lease.
+        If the `with` block succeeds, the new lease replaces the lease that this worker took for an earlier download.
         """
         content = msgspec.json.encode(listing)
         pending = self._leases / f"{self._worker}-{digest(content.decode())}{_PENDING}"
@@ -92,7 +92,10 @@ class Cache:
                 self._end_leases(is_replaced)
 
     def make_room(self, needed: int) -> None:
-        """Delete the cached files that no running process is using, but only if that frees at least `needed` bytes."""
+        """Delete the cached files that no running process is using, to free `needed` bytes.
+
+        If deleting these files would free fewer than `needed` bytes, nothing is deleted.
+        """
         with _locked(self.lock_file):
             in_use = self._sizes([lease for lease in self._leases.iterdir() if _is_held(lease)])
             if sum(size_of(blob) for blob in self._blobs.iterdir() if blob.name not in in_use) >= needed:
@@ -116,7 +119,8 @@ class Cache:
                     os.fsync(blob.fileno())
                     return path
                 blob.truncate(0)
-                # If the download was resumed, the old bytes may have been damaged, so try once more from the start.
+                # The file has the wrong hash. If this download continued a partial file, the bytes that were already on
+                # disk may have been damaged, so download the whole file once more.
                 if not had_bytes:
                     raise DownloadError(Failure.INCOMPLETE, f"{file.path} does not have the hash {file.digest}")
 

@@ -74,7 +74,10 @@ class Repository:
             raise UnreachableError(f"no complete answer within {LOOKUP_SECONDS:g} s") from None
 
     def fetch(self, commit: str, file: File, target: BinaryIO) -> None:
-        """Append the bytes of `file` that `target` lacks. Raises DownloadError, or OSError if writing fails."""
+        """Download the rest of `file`, and append it to the partial copy `target`.
+
+        Raises DownloadError, or OSError if writing fails.
+        """
         try:
             asyncio.run(self._fetch(f"{self._endpoint}/{self._name}/resolve/{commit}/{quote(file.path)}", file, target))
         except TimeoutError:
@@ -106,8 +109,8 @@ class Repository:
     async def _page(self, url: str, type: Any) -> tuple[Any, str]:
         """Return the decoded response, and the query string for the next page.
 
-        Only the query string of the response's `next` link is used. The link might name another host, and the token
-        must never be sent there.
+        Only the query string of the response's `next` link is used. The link might name another host, and the access
+        token for the hub must never be sent to another host.
         """
         async with self._get(url, {}) as response:
             body = bytearray()
@@ -146,7 +149,7 @@ class Repository:
 
     @asynccontextmanager
     async def _get(self, url: str, headers: dict[str, str]) -> AsyncIterator[httpx2.Response]:
-        """Yield a successful response. The client drops the token when it is redirected to another host."""
+        """Yield a successful response. On a redirect to another host, the HTTP client leaves out the access token."""
         authorization = {"Authorization": f"Bearer {self._token}"} if self._token else {}
         try:
             async with (
@@ -163,7 +166,7 @@ class Repository:
     def _check(self, response: httpx2.Response) -> None:
         code, detail = response.status_code, f"HTTP status {response.status_code}"
         is_of_hub = any(name.startswith("x-error-") for name in response.headers) or not _is_web_page(response)
-        # An HTML error page without the hub's headers comes from something else, such as a gateway.
+        # An HTML error page without the hub's `x-error-*` headers was sent by another server, such as a gateway.
         if code >= 500 or code in (407, 408, 429) or (code >= 400 and not is_of_hub):
             raise UnreachableError(detail)
         # If a request has no token, the hub answers 401 both for a private model and for a nonexistent model.

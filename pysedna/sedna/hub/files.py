@@ -143,8 +143,8 @@ def _matches(file: File, pattern: str) -> bool:
 
 def _in_one_precision(weights: Sequence[File]) -> set[File]:
     """Return the weight files to download, choosing a single precision for each part of the model."""
-    # Group the files by the part of the model (the file name without the precision), and within each part by variant
-    # (the file name with the precision).
+    # Group the weight files on two levels. The file name without the precision identifies a part of the model. Within
+    # each part, the file name with the precision identifies a variant of that part.
     parts: dict[str, dict[str, list[File]]] = {}
     for file in weights:
         name = _SHARD.sub("", _SUFFIX.sub("", file.path))

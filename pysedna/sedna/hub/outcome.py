@@ -7,7 +7,7 @@ import re
 from dataclasses import dataclass
 
 TOKEN = "HF_TOKEN"
-"""The name of the environment variable with the token. The Secret of a Model stores the token under the same key."""
+"""The environment variable that holds the hub's access token. A Model's Secret uses this name as the token's key."""
 COMMIT = "[0-9a-f]{40}"
 _OFFLINE = " (the hub is unreachable)"
 

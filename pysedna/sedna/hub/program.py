@@ -34,7 +34,8 @@ def main(arguments: Sequence[str]) -> int:
     given = parser.parse_args(arguments)
     if (url := parse(given.url)) is None:
         parser.error(f"expected {URL_SYNTAX}, got {redact_url(given.url)!r}")
-    # These variables are copied from the worker's container, so the paths in them might not exist in this container.
+    # The following environment variables are copied from the worker's container. The certificate paths that they
+    # contain might not exist in this init container.
     for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"):
         if not Path(os.environ.get(name, "")).exists():
             del os.environ[name]
@@ -112,7 +113,8 @@ def _lacking_bytes(listing: Listing, cache: Cache, copy: Path | None) -> int:
 
     A model that fills the disk would make the kubelet evict pods, perhaps including the worker that is still serving.
     So the download must leave 10% of the disk free, which is the kubelet's default eviction threshold. If less than 10%
-    is free before the download, the kubelet must have a different threshold. The download may then use all free space.
+    is free even before the download, we assume that the kubelet is configured with a different threshold. The download
+    may then use all free space.
 
     :param copy: the directory into which the files are copied for the pod, or None if they are hard-linked.
     """
@@ -169,5 +171,5 @@ def _token() -> str:
 
 
 def _log(line: str) -> None:
-    """Print a log line with the token redacted. The line may contain a server's answer that quotes the token."""
+    """Print a log line with the hub's access token redacted, because a server's answer might quote the token."""
     print(line.replace(_token(), "[redacted]") if _token() else line, flush=True)

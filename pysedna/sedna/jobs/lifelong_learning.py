@@ -69,9 +69,9 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
     ]
     deployed = deployment_of(job)
     if deployed is not None:
-        # The deployed index file refers to other files. Those files are in the directory that was the job's output
-        # directory at the time of the deployment. So the inference worker keeps using that directory and its Secret
-        # until the next model is deployed, even if the spec changes.
+        # The deployed model is an index file that refers to other files. Those files are in the directory that was the
+        # job's output directory when the model was deployed. So the inference worker keeps using that directory and the
+        # directory's Secret until the next model is deployed, even if the spec changes.
         store = deployed_store(job)
         directory, secret = store.output_dir.rstrip("/"), store.credential_name
         inputs = [

@@ -169,10 +169,11 @@ def _datasets(client: Client, namespaces: Sequence[str]) -> list[Object]:
 def _leader(client: Client, key: ObjectKey) -> Leader | None:
     """Return the leader according to a Lease, or None if the Lease cannot be read.
 
-    An unreadable Lease does not mean that there is no leader, because the managers may use a different Lease.
+    None does not mean that there is no leader, because the managers may use a different Lease than `key`.
 
     The timestamps in a Lease come from the leader's clock, which may differ from the local clock. So this function does
-    not compare them with the local time. Like a candidate in a leader election, it waits for the Lease to change.
+    not compare the timestamps with the local time. Instead, like a candidate in a leader election, the function waits
+    to see whether the Lease changes.
     """
     leases = client.resource("coordination.k8s.io/v1", "Lease")
     try:

@@ -19,8 +19,8 @@ from pysedna.sedna.status.overdue import overdue
 from pysedna.sedna.status.snapshot import ENDED, ControllerLoad, Finding, Link, Server, Snapshot
 
 LEADERLESS = 30.0  # seconds after which a missing leader is reported; a normal change of leaders takes less time
-# Seconds for which a node must be not ready or disconnected before it is reported. The delay does not apply if a job's
-# pods or status already show the problem.
+# Seconds for which a node must be not ready or disconnected before the node is reported as a problem. The node is
+# reported without this delay if a job's pods or status already show the problem.
 GRACE = 60.0
 BEHIND = 30.0  # seconds that a job may wait in the work queue before the controller is reported as slow
 
@@ -31,7 +31,8 @@ def diagnose(snapshot: Snapshot, now: float) -> list[Finding]:
     Findings that block all jobs come first, and findings about jobs that have failed permanently come last.
     """
     if not snapshot.api.ok:
-        now = min(now, unix_time(snapshot.api.since, now))  # the snapshot only shows the state up to the outage
+        # The API server is down, and the snapshot only shows the state up to the start of that outage.
+        now = min(now, unix_time(snapshot.api.since, now))
     nodes = {node.name: node for node in snapshot.nodes}
     found: dict[str, Finding] = {}
     for job in snapshot.jobs:

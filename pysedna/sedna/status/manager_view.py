@@ -51,8 +51,8 @@ FIRST = 1.0  # maximum seconds to wait for the Node informer to sync after it is
 class ManagerView:
     """Builds snapshots from the state of a running manager. Thread-safe.
 
-    As a runnable of the manager, the view only samples the manager's own state periodically, which needs no API
-    requests. All requests are caused by calls to `snapshot`:
+    The manager runs this view in the background. There, the view only samples the manager's own state periodically,
+    which needs no API requests. The view sends API requests only as a result of calls to the method `snapshot`:
 
     - Nodes are watched. The watch stops when `snapshot` has not been called for `IDLE` seconds.
     - Warning events about pods are listed if some pods do not start.

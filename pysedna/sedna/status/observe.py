@@ -78,7 +78,7 @@ def clean(message: object) -> str:
 def is_stuck(jobs: Iterable[Job], now: float) -> bool:
     """Return whether any pod has been starting for `STUCK` seconds with no known reason.
 
-    If so, the caller should read the pods' events, which might show the reason.
+    If there is such a pod, the caller should read the events of the pods, which might show why the pod does not start.
     """
     return any(
         worker.state == "starting" and not worker.reason and now - unix_time(worker.since, now) > STUCK
@@ -283,9 +283,9 @@ def _training(obj: Object, conditions: Sequence[Mapping[str, Any]], base: Mappin
 def _stage(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, Condition]:
     """Return the state and the current condition of an incremental or lifelong learning job.
 
-    Only the last condition describes the current state, and its reason says what the job is waiting for. Some reasons
-    are part of normal operation, and some are already shown as the problem of a worker. For any other reason, the
-    returned condition gets the type Pending, so that the reason is reported as a problem.
+    Only the job's last condition describes the current state, and that condition's reason says what the job is waiting
+    for. Some reasons are part of normal operation, and some are already shown as the problem of a worker. For any other
+    reason, the returned condition gets the type Pending, so that the reason is reported as a problem.
     """
     condition = _condition(last)
     known = {"", "WorkersStarting", "WaitingForResult", *WAITS, *(worker.reason for worker in workers)}
@@ -450,7 +450,7 @@ class JobRows:
 def _is_settled(job: Job) -> bool:
     """Return whether a cached `Job` value stays valid for as long as the job and its pods do not change.
 
-    That is not the case if a worker is starting or in trouble, because the worker's details then also depend on the
-    current time and on Warning events.
+    A cached value can become outdated if a worker is starting or in trouble, because the worker's details then also
+    depend on the current time and on Warning events.
     """
     return all(worker.state not in ("starting", "trouble") for worker in job.workers)

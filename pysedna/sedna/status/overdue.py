@@ -28,9 +28,10 @@ STEP = 120.0  # for a pod to start, and for a learning job to move from one stat
 SLOW = 600.0  # for downloads, and for all workers of a job to start or to end
 
 COUNT_INTERVAL = 60.0  # seconds between two sample counts by a local controller
-# A local controller might count fewer training samples than the manager, because it rounds down. ROUNDING is the
-# largest fraction of the samples that is assumed to be lost in this way. If the loss could leave the training trigger
-# unmet, the training gets the longer time limit SLOW to start, instead of STEP.
+# A local controller might count fewer training samples than the manager, because the local controller rounds down.
+# ROUNDING is the largest fraction of the samples that we assume to be lost in this way. Without the lost samples, there
+# might be too few samples to trigger a training. In that case, the training is reported as overdue only after SLOW
+# seconds, instead of after STEP seconds.
 ROUNDING = 0.2
 LISTED = 3  # maximum number of workers listed in one finding
 
@@ -42,8 +43,8 @@ _STAGES = {stages.TRAIN: "training", stages.EVAL: "evaluation", stages.DEPLOY: "
 class Wait:
     """A step that should happen within `limit` seconds of `finding.since`, and the finding to report if it does not.
 
-    If `is_symptom` is true and the job already has another finding, that other finding is assumed to be the cause of
-    the delay, and `finding` is not reported.
+    If `is_symptom` is true and another problem is already reported for the job, that other problem is assumed to be the
+    cause of the delay, and `finding` is not reported.
     """
 
     finding: Finding
@@ -147,8 +148,8 @@ def _for_pods_to_start(job: Job, nodes: Mapping[str, Node]) -> Iterator[Wait]:
 def _for_workers(job: Job, stopped: str) -> Iterator[Wait]:
     """Yield the time limit (`Wait`) for a job or service. Incremental and lifelong learning jobs use `_for_stage`.
 
-    One time limit applies until all workers have started. Another applies once all workers of one type have ended, and
-    says how soon the whole job must end.
+    While the job is starting, the time limit says how soon all workers must have started. Once all workers of one type
+    have ended, a second time limit says how soon the whole job must end.
     """
     if job.state == "starting":
         detail = next((condition.message for condition in reversed(job.conditions) if condition.message), "")

@@ -75,7 +75,8 @@ class Training(_Value, frozen=True):
     :param share: the fraction of the new samples that is used for training.
     :param used: the number of samples that earlier rounds have used.
     :param previous: the time at which the samples for the previous training were selected.
-    :param enough: the time since which there have been enough new samples, or empty if that is unknown.
+    :param enough: the time since which there have been enough new samples to trigger a training, or empty if that time
+        is unknown.
     """
 
     trigger: TrainTrigger
@@ -140,7 +141,8 @@ class Dataset(_Value, frozen=True):
 
     :param ready: the Dataset's Ready condition.
     :param jobs: the ids of the jobs that use the Dataset.
-    :param disconnected: if the Dataset's node is disconnected, maps the node to the time at which that was noticed.
+    :param disconnected: if the Dataset's node is disconnected, maps the node's name to the time at which the node was
+        found disconnected.
     :param samples: the number of samples that the local controller on `node` has counted.
     :param counted: the time at which `samples` last changed.
     """

@@ -1,13 +1,13 @@
 """`LearningJobs`: simulates how Sedna's local controller takes part in the rounds of learning jobs. Does no I/O.
 
 The local controller remembers which samples are new. It stores the spec and the credentials of a job when it first
-sees the job, and ignores later changes to them. Likewise, it stores the Dataset and each Model when it first needs
-them.
+sees the job, and ignores later changes to them. Likewise, the local controller stores the job's Dataset and each of the
+job's Models on first use, and ignores later changes to these objects.
 
 A job's state is a stage and a condition type, such as Train/Waiting. In Train/Waiting, the local controller starts a
-training whenever there are enough new samples, even if the manager has not yet heard of the previous training. The
-local controller handles every other state only once per round. It handles such a state again only after it has seen the
-job return to Train/Waiting.
+training whenever there are enough new samples, even if the manager has not yet heard of the previous training. In any
+state other than Train/Waiting, the local controller acts only once per round. The local controller acts on such a state
+again only after it has seen the job return to Train/Waiting.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class _Memory:
 
     :param used: the number of samples that earlier rounds have used
     :param count: the number of samples that the job's Dataset had at the last check
-    :param orphaned: whether that Dataset was deleted, after which the job sees no new samples
+    :param orphaned: whether the job's Dataset was deleted, after which the job sees no new samples
     :param evaluation: whether there are samples for the next evaluation
     """
 

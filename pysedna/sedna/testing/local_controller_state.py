@@ -3,7 +3,8 @@
 The simulation reproduces these limitations of the real local controller (kubeedge/sedna 2c30e56):
 
 - It handles each frame in a separate goroutine, and crashes when several frames arrive at once.
-- It decodes an insert into the existing object, so fields that the new content omits keep their old values.
+- When the manager sends a new version of an object (an "insert"), the local controller decodes that version into the
+  existing object. So fields that the new version omits keep their old values.
 - Its database survives a restart, but its in-memory state does not.
 """
 

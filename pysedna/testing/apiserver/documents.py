@@ -14,7 +14,8 @@ MAX_DEPTH = 200
 _MANAGED_FIELDS_DEPTH = 5
 """The extra nesting levels that are allowed in `metadata`.
 
-`metadata.managedFields` repeats the structure of the whole object, starting this many levels further down.
+`metadata.managedFields` repeats the structure of the whole object, but nests each field this many levels deeper than
+the object itself does.
 """
 _DIGITS_TO_ZERO = bytes.maketrans(b"123456789", b"000000000")
 _TOO_DEEP = f"exceeded max depth of {MAX_DEPTH}"
@@ -34,8 +35,8 @@ def read(text: bytes | memoryview | str) -> Any:
 def _within_limits(text: bytes) -> bool:
     """Return True if the JSON text is certain to be within the limits on nesting depth and integer size.
 
-    That is the case if the text has only few opening brackets and no long run of digits. Counting these characters is
-    much faster than visiting all decoded values.
+    A text cannot exceed these limits if it has only a few opening brackets and no long run of digits. Counting brackets
+    and digits is much faster than visiting all decoded values.
     """
     return text.count(b"{") + text.count(b"[") < MAX_DEPTH and b"0" * 19 not in text.translate(_DIGITS_TO_ZERO)
 

@@ -1,9 +1,9 @@
 """A small model of how a cluster runs workloads. All functions except `send` are pure.
 
 A "move" is one request that a controller, the scheduler or a kubelet would send. `step` yields the next moves for a
-single workload. The embedded cluster calls `step`, and simulates its nodes separately. `assert_converges`
-calls `moves`, which also models a scheduler and the kubelet of a single node. Both `step` and `moves` advance only one
-step at a time, so that an operator sees the intermediate states.
+single workload. The embedded cluster calls `step`, and simulates the nodes with separate code. The test helper
+`assert_converges` calls the function `moves`, which also models a scheduler and the kubelet of a single node. Both
+`step` and `moves` advance only one step at a time, so that an operator sees the intermediate states.
 
 The model is simplified. A Deployment owns its pods directly, without a ReplicaSet. In a rollout, it starts one new pod,
 and replaces all remaining pods at once when that pod is ready. A Job does not retry failed pods. A StatefulSet,
@@ -211,8 +211,9 @@ def _pod_status(pod: Json, phase: str, state: Json, *, ready: bool) -> Move:
 
 def _new_pod(owner: Json, labels: Json, name: str = "", **spec: object) -> Move:
     template, parent = owner["spec"]["template"], owner["metadata"]
-    # `assert_converges` identifies a pod with a generated name by its name prefix. A Job and a Deployment can have the
-    # same name, so add "job-" to the prefix of a Job's pods to tell them apart.
+    # The test helper `assert_converges` identifies a pod with a generated name by the pod's name prefix. A Job and a
+    # Deployment can have the same name, so add "job-" to the prefix of a Job's pods to distinguish them from the
+    # Deployment's pods.
     infix = "job-" * (owner["kind"] == "Job")
     metadata = {
         **({"name": name} if name else {"generateName": f"{parent['name']}-{infix}"}),

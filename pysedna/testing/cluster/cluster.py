@@ -42,8 +42,8 @@ class LocalCluster:
     ...     cluster.client.resource("v1", "Namespace").get("default")["status"]["phase"]
     'Active'
 
-    :param control_plane: with ``"embedded"``, the API server runs in this process. With ``"real"``, the same nodes join
-        a real etcd, kube-apiserver and kube-controller-manager (see `pysedna.testing.ControlPlane`). The options
+    :param control_plane: with ``"embedded"``, the API server runs in this process. With ``"real"``, the cluster's nodes
+        join a real etcd, kube-apiserver and kube-controller-manager (see `pysedna.testing.ControlPlane`). The options
         `host`, `port`, `state` and `stall` only apply to the embedded API server, and are rejected with ``"real"``.
     :param host: the address to listen on. Everyone who can connect to this address has full access.
     :param port: the TCP port, or 0 to pick a free port.
@@ -312,10 +312,10 @@ def _first_version() -> int:
     """Return the first resource version for a new cluster, which is the current Unix time in microseconds.
 
     A new cluster may replace an old cluster on the same port while clients still remember old resource versions. If the
-    new cluster started below those versions, the clients would wait until it had caught up. Because it starts above
-    them, the clients' watches expire and the clients list again.
+    new cluster's resource versions were lower than the remembered versions, the clients would wait until the new
+    cluster had caught up. Because the new versions are higher, the clients' watches expire and the clients list again.
 
-    The current time is above all versions of the old cluster, because the version grows by one with each write, and a
-    write takes much longer than a microsecond.
+    The current time in microseconds is higher than every resource version of the old cluster. The reason is that the
+    resource version grows by only one with each write, and a write takes much longer than a microsecond.
     """
     return time.time_ns() // 1000

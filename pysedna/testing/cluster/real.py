@@ -15,8 +15,8 @@ from pysedna.testing.control_plane.control_plane import ControlPlane
 from pysedna.testing.control_plane.servers import CONTROLLERS
 from pysedna.testing.control_plane.settings import Settings
 
-# `ControlPlane` does not run these controllers by default, so that tests can write the status of StatefulSets,
-# DaemonSets and PersistentVolumeClaims themselves. A `LocalCluster` enables the controllers.
+# `ControlPlane` does not run the controllers listed below by default, so that tests can write the status of
+# StatefulSets, DaemonSets and PersistentVolumeClaims themselves. A `LocalCluster` does enable these controllers.
 _MORE_CONTROLLERS = ("statefulset-controller", "daemonset-controller", "persistentvolume-binder-controller")
 
 
@@ -27,8 +27,8 @@ def start_control_plane(cleanup: ExitStack, *, controllers: bool, process_nodes:
     :param process_nodes: the nodes for which to serve logs and exec.
     :raises pysedna.testing.ControlPlaneError: if its programs are missing or do not start.
     """
-    # Always start a new control plane. If our nodes joined the user's existing cluster, they would take over its
-    # pending pods.
+    # Always start a new control plane. If our nodes joined the user's existing cluster, they would take over the
+    # pending pods of that cluster.
     settings = replace(Settings.from_environment(), use_existing_cluster=False)
     names = (*CONTROLLERS, *_MORE_CONTROLLERS) if controllers else ()
     # Disable the plugin that taints each new node as not ready, because no controller here would remove the taint.

@@ -54,8 +54,8 @@ class StateFile:
         except sqlite3.Error as error:
             raise self._to_error(error) from error
         try:
-            # Check the files again. In a shared directory such as /tmp, another user may have created the write-ahead
-            # log since the first check.
+            # Now that the database is open, check once more that no other user could have written its files. In a
+            # shared directory such as /tmp, another user may have created the write-ahead log in the meantime.
             self._trusted_files()
         except OSError as error:
             self.close()

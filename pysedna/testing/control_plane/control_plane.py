@@ -107,7 +107,7 @@ class ControlPlane:
     def stop(self, timeout: float | None = None) -> bool:
         """Kill the servers, close the clients and remove the temporary directory. Always returns True.
 
-        :param timeout: ignored, because killing is fast. The parameter exists to match `LocalCluster.stop`
+        :param timeout: seconds, as in `LocalCluster.stop`. The value is ignored, because killing is fast
         """
         if self._pid != os.getpid():  # a forked child must not stop the cluster of its parent
             return True
@@ -200,9 +200,9 @@ class ControlPlane:
     def restart_api_server(self) -> None:
         """Stop the API server with SIGTERM, start it again on the same port, and block until it is ready.
 
-        This also works after `freeze` or `kill_api_server`. kube-controller-manager is restarted too, because after
-        several lost connections its controllers may wait up to half a minute before they reconnect. This method does
-        not wait until the controllers are ready.
+        This method also works after `freeze` or `kill_api_server`. kube-controller-manager is restarted too, because
+        its controllers may wait up to half a minute to reconnect after they have lost several connections. This method
+        does not wait until the controllers are ready.
 
         :raises ServerStartError: the API server exited or was not ready in time
         """

@@ -35,9 +35,9 @@ CONTROLLERS = (
 
 # A watch without a resource version fails unless the API server's watch cache catches up with etcd's revision within
 # 3 s. The cache learns that revision from etcd's progress notifications. If etcd is older than 3.4.31 or 3.5.13, the
-# API server does not request these notifications. We therefore configure etcd to send them often on its own.
-# The interval is set with an environment variable and not with a flag, because later etcd releases rename the option.
-# These releases would reject the unknown flag, but they ignore an unknown variable.
+# API server does not request these notifications. We therefore configure etcd to send frequent progress notifications
+# without being asked. The notification interval is set with an environment variable and not with a flag, because later
+# etcd releases rename the option. These releases would reject the unknown flag, but they ignore an unknown variable.
 _ETCD_ENVIRONMENT = {"ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL": "500ms"}
 
 _START_TRIES = 5

@@ -10,9 +10,9 @@ is killed, the kernel kills COMMAND.
 FOLDER is removed if PARENT exits without having stopped the server. If FOLDER is an empty string, nothing is removed.
 
 Each byte on standard input is the number of a signal to send to COMMAND. PARENT does not send the signals itself,
-because COMMAND might have exited and another process might have reused its id. Only the supervisor, as the direct
-parent of COMMAND, can rule that out. The first line on standard output is the process id of COMMAND. The supervisor
-exits with the exit status of COMMAND.
+because COMMAND might have exited and another process might have reused COMMAND's process id. Only the supervisor, as
+the direct parent of COMMAND, can be sure that the id still belongs to COMMAND. The first line on standard output is the
+process id of COMMAND. The supervisor exits with the exit status of COMMAND.
 
 This module has few imports, so that it starts in about 20 ms.
 """
@@ -78,7 +78,7 @@ def _start(command: list[str]) -> subprocess.Popen[bytes]:
 
 
 def _forward_signals(process: subprocess.Popen[bytes], ended: int, lost: int) -> bool:
-    """Read signal numbers from standard input and send the signals to `process`, until it or our parent process exits.
+    """Send each signal requested on standard input to `process`, until `process` or the supervisor's parent exits.
 
     Return True if the supervisor's parent has exited.
     """

@@ -11,11 +11,13 @@ The approach follows Sieve (Sun et al., OSDI 2022). The modules of this package 
 
 The modules, from the highest level to the lowest:
 
-- `check` is the entry point. `explorer` generates scenarios, using field values from `edits`. `search` chooses which
-  runs to play.
-- `judge` compares a run with its reference, using the data that `states` and `survey` collect after each step.
-  `history` decides which differences are harmless because the field only records a past event.
-- `simulation` plays one run. `process` holds the controllers of that run, and `world` holds its cluster. `outside`
-  intercepts calls to outside systems, and `logged` intercepts logged exceptions.
-- `scenario` and `coverage` define the data types.
+- The module `check` is the entry point. The module `explorer` generates scenarios, using field values from the module
+  `edits`. The module `search` chooses which runs to play.
+- The module `judge` compares a run with its reference, using the data that the modules `states` and `survey` collect
+  after each step. The module `history` decides which differences are harmless because the differing field only records
+  a past event.
+- The module `simulation` plays one run. The module `process` holds the controllers of that run, and the module `world`
+  holds the run's cluster. The module `outside` intercepts calls to outside systems, and the module `logged` intercepts
+  logged exceptions.
+- The modules `scenario` and `coverage` define the data types.
 """

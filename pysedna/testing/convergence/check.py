@@ -72,8 +72,8 @@ def assert_converges(
     ['spec.color']
 
     :param setup: a function that adds the controllers to a manager. After each simulated crash, this function runs
-        again, and so do the manager's lifespans (startup and shutdown hooks). Tasks and other runnables are not
-        started.
+        again, and so do the manager's lifespans (startup and shutdown hooks). The manager's background tasks and other
+        runnables are not started.
     :param scenario: either a valid example object, as a dict or a model, or a list of steps. A step is a function that
         receives a client and changes the cluster, or a `timedelta` that advances the clock.
     :param objects: the objects that the cluster contains at the start, as for `FakeClient`. If `scenario` is an example
@@ -102,8 +102,8 @@ def assert_converges(
     :param quiet: the controllers count as converged when nothing has changed for this many simulated seconds. The check
         does not wait for timers that are due later.
     :param budget: a limit on the total number of writes and reconciles. Once the limit is reached, no new run is
-        started. A budget of 1000 takes one or two seconds. The budget is a count rather than a time limit, so that fast
-        and slow machines play the same runs.
+        started. Performing 1000 writes and reconciles takes one or two seconds. The budget is a count rather than a
+        time limit, so that fast and slow machines play the same runs.
     :param combinations: the number of additional runs, each with several faults that Hypothesis chooses. Hypothesis
         must be installed to use this option.
     :param replay: the identifier of a run, copied from a failure report. Only this run is checked, and only this run

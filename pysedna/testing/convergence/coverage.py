@@ -23,11 +23,12 @@ class Coverage:
     :param runs: the total number of runs, with and without faults.
     :param faults: the number of runs with faults, by the name of the fault.
     :param fields: the fields that were edited, such as "spec.replicas".
-    :param rejected: the error message for each field whose generated value was rejected. For such a value, the only
-        check is that the controller recovers when the edit is reverted. If the unedited example object is rejected too,
-        its error is stored under the key "the example" instead.
-    :param fields_left_out: the fields that were not edited, because no other value was found or the budget ran out.
-    :param faults_left_out: the number of runs with faults that were not played because the budget ran out.
+    :param rejected: the error message for each field whose generated value was rejected. For a rejected value,
+        `assert_converges` only checks that the controller recovers when the edit is reverted. If the unedited example
+        object is rejected too, the error for that object is stored under the key "the example" instead.
+    :param fields_left_out: the fields that were not edited, either because no alternative value was found or because
+        `assert_converges` had reached its work limit (the `budget` argument).
+    :param faults_left_out: the number of runs with faults that were not played because that work limit was reached.
     """
 
     runs: int = 0

@@ -68,11 +68,13 @@ class Explorer:
         self._counts: Counter[str] = Counter()
 
     def cases(self) -> Iterator[Case]:
-        """Yield the "life" scenario, and then scenarios that edit fields, until half of the budget is spent.
+        """Yield the "life" scenario, and then scenarios that edit fields.
 
-        The "life" scenario creates the example, deletes it, and creates it again. Each field is edited twice: once in
-        the example itself, and once in a copy of the example that has all optional fields set. The second edit is
-        needed because some fields only have an effect together with other fields.
+        The example is no longer edited once half of the work limit (the `budget` of `assert_converges`) is used up.
+
+        The "life" scenario creates the example object, deletes it, and creates it again. Each field is edited twice:
+        once in the example itself, and once in a copy of the example that has all optional fields set. The edit in the
+        copy is needed because some fields only have an effect together with other fields.
         """
         example = self._example
         steps = [self._create(example), _delete("delete", example), self._create(example)]
@@ -105,7 +107,7 @@ class Explorer:
             return None
         reference = search.accept(run)
         if case.scenario.name == "life":
-            # Repeat the first scenario right away, to find out early whether two runs without faults agree at all.
+            # Play the "life" scenario again right away, to find out early whether two runs without faults agree at all.
             search.calibrate(reference)
             # Compare the state before the example was created with the state after it was deleted. A field that differs
             # may record past events. Add such fields to `search.records`, which excludes them from later comparisons.
@@ -115,8 +117,8 @@ class Explorer:
             text = f"a spec that was accepted at first fails with {describe_exception(error)}"
             if not case.is_ordinary:
                 self._warn(run, text)
-            # A controller may reject a return to the earlier spec, for example to a smaller volume. But it must not
-            # reject the earlier spec merely because time has passed.
+            # When an edit is reverted, a controller may reject the original spec, for example because a volume cannot
+            # shrink. But the controller must not reject the original spec merely because time has passed.
             elif not search.play(replace(case.scenario, idles=False)).step_records[-1].errors:
                 raise report(run, Problem(len(case.equivalents), f"{text}, but only if time passes between the steps"))
         for step, obj in enumerate(case.equivalents, start=1):
@@ -127,7 +129,7 @@ class Explorer:
                 if unschedulable:
                     raise report(run, Problem(step, _BLOCKED_ROLLBACK.format(pod)), _BLOCKED_ROLLBACK_ADVICE)
                 # The pod blocks the StatefulSet's rollout for a reason other than scheduling, such as a wrong image.
-                # Only warn, because nearly every controller that creates a StatefulSet would fail this check.
+                # Only issue a warning, because nearly every controller that creates a StatefulSet has this problem.
                 search.warnings.setdefault("rollback", f"{_BLOCKED_ROLLBACK.format(pod)} {_BLOCKED_ROLLBACK_ADVICE}")
                 return reference
             optional = set(step_record.kept)
@@ -247,9 +249,9 @@ class Explorer:
         if not step_record.errors and len(step_record.unready) <= len(usual.unready):
             return
         reason = [*map(describe_exception, step_record.errors), *step_record.unready.values()][0]
-        # Most operators cannot handle very long names, and report this in the status. That alone is no reason to warn.
-        # Warn only in two cases: the CRD's maxLength allows a name of this length, or the controller fails for another
-        # reason than rejecting the name.
+        # Most operators reject an object with a very long name, and report the rejection in the object's status. Such a
+        # rejection alone is no reason to warn. Warn only in two cases: the CRD's maxLength allows a name of this
+        # length, or the controller's error is something other than a rejection of the name.
         allowed = TerminalError if limit else (TerminalError, InvalidError)
         is_rejected = all(isinstance(error, allowed) for error in step_record.errors)
         if is_rejected and (step_record.errors or not limit):
@@ -288,7 +290,8 @@ class Explorer:
     def _change_inputs(self, base: Json, inputs: Sequence[tuple[Json, Json]], share: float) -> None:
         """Play scenarios that create `base` and then delete or edit one of the initial objects in `inputs`.
 
-        :param share: a fraction of the budget. Once all runs together have used this fraction, no new scenario starts.
+        :param share: a fraction of the work limit (the `budget` of `assert_converges`). Once all runs together have
+            used this fraction, no new scenario starts.
         """
         search, coverage = self._search, self._search.coverage
         for name, change, undo, tolerated in _input_changes(inputs):
@@ -307,8 +310,8 @@ class Explorer:
     def _check_input(self, reference: Reference, base: Json, change: Step) -> None:
         """Fail if the controller needs a restart to notice a change to an initial object, such as a Secret.
 
-        Other differences only cause warnings. A controller may legitimately read such an object just once, or keep its
-        children while the object is missing.
+        Any other unexpected state after a change to an initial object only causes a warning. A controller may
+        legitimately read an initial object just once, or keep the children it created while that object is missing.
         """
         search, run = self._search, reference.run
         for step in (2, 3):
@@ -353,8 +356,8 @@ def _input_changes(
 
     Each item consists of a name, the step that makes the change, the step that reverts it, and the exception types that
     the controller may raise. After a deletion, the controller may raise any exception, because we cannot know whether
-    the object is optional. The same applies after editing an object without a schema, because we cannot know which
-    values are valid.
+    the deleted object is optional. Any exception is also allowed after an edit of an object that has no schema, because
+    we cannot know which values are valid.
     """
     for obj, _ in inputs:
         name = states.title(obj)

@@ -29,8 +29,8 @@ def without_records(
     """Return the state of `actual`, but take the fields that record past events from `expected`.
 
     :param records: the fields that are already known to record past events.
-    :param earlier: the step before an edit. If it is given, further fields that seem to record past events are detected
-        and added to `records`.
+    :param earlier: the result of the step that preceded an edit. If this argument is given, the function also detects
+        further fields that seem to record past events, and adds them to `records`.
     """
     desired, before = dict(expected.state or ()), dict((earlier and earlier.state) or ())
 

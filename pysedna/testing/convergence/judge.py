@@ -16,8 +16,8 @@ from pysedna.testing.convergence.scenario import ScenarioRun, StepRecord
 _CONTEXT = 8
 # After these faults, a controller may legitimately have to replace objects.
 _DISTURBANCES = ("recreate", "delete-child", "edit-child")
-# These faults do not touch any pod, and the controller still sees the changes of every step. Even after one of these
-# faults, it is therefore an error if a pod runs with an outdated ConfigMap or Secret.
+# The faults listed below do not touch any pod, and do not keep the controller from seeing the changes of any step.
+# These faults are therefore no excuse for a pod that runs with an outdated ConfigMap or Secret.
 _SHORT_FAULTS = {"crash", "overtake", "rejected", "lost-response", "conflict"}
 
 
@@ -43,8 +43,8 @@ def problem_of(
     has_other_history = any(fault.extended or fault.name == "recreate" for fault in run.faults)
     for step, (step_record, expected) in enumerate(zip(run.step_records, reference.step_records, strict=False)):
         if step and run.step_records[step - 1].state is None and step_record.inputs != expected.inputs:
-            # The fault kept the controller from finishing the previous step, so this step found a different cluster and
-            # made different changes. From here on, the two runs cannot be compared.
+            # An injected fault kept the controller from finishing the previous step, so this step found a different
+            # cluster and made different changes. From here on, `run` cannot be compared with the fault-free run.
             return None
         if step_record.state is None or expected.state is None:
             continue
@@ -88,7 +88,7 @@ def difference(expected: StepRecord, actual: StepRecord, optional: Collection[st
 def stale_pod(step_record: StepRecord, other: StepRecord) -> str | None:
     """Return a message about a pod whose ConfigMap or Secret has changed since the pod started, or None.
 
-    Only pods that have this problem in `step_record` but not in `other` are reported.
+    A pod is only reported if its configuration is outdated in `step_record`, but not in the step record `other`.
     """
     for pod, source in sorted(step_record.stale - other.stale):
         return f"{pod} has started with an earlier content of {source}. A checksum in its template would restart it"

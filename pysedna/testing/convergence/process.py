@@ -39,7 +39,10 @@ class Crash(BaseException):
 
 
 class Connection:
-    """The `Backend` of a simulated process. It passes write requests to `write`, and its watches never block."""
+    """The `Backend` of a simulated controller process.
+
+    Write requests are passed to the callback `write`. Watches never block.
+    """
 
     def __init__(self, server: FakeBackend, write: Callable[[Request], bytes]) -> None:
         self._server = server
@@ -117,8 +120,8 @@ class Process:
         self._deliver()
         self._stack = ExitStack()
         # Normally, the controller inspects the pods of an unready workload to explain the Ready condition. Disable this
-        # inspection with `finds_causes=False`. It repeats periodically, so it could hide a missing watch as a resync
-        # does. Its result also depends on timing.
+        # inspection with `finds_causes=False`. The inspection triggers periodic reconciles, which could hide the bug
+        # that a controller lacks a watch. The result of the inspection also depends on timing.
         self._workers = {
             controller: self._stack.enter_context(Driver(controller).stepping(run_all, finds_causes=False))
             for controller in self.controllers
@@ -178,8 +181,9 @@ class Process:
 def user_line(controller: Controller | None, error: BaseException | None = None) -> str:
     """Return the location of the line in the user's code that is running, or that raised `error`.
 
-    The result also names the caller of that line, because many controllers send all their writes through one helper
-    function. If no user code is on the stack, the result is the first line of the reconcile function.
+    The result also says from where the function with that line was called, because many controllers use a single helper
+    function for all their writes. If no user code is on the stack, the result is the first line of the reconcile
+    function.
     """
     lines = []
     running = chain(traceback.walk_stack(inspect.currentframe()), awaiting_stack.get() or ())

@@ -94,7 +94,7 @@ class Scenario:
     A run of a generated scenario skips its remaining steps once the controllers have converged after the last fault.
     """
     idles: bool = False
-    """Whether the clock advances by `quiet` seconds between the steps."""
+    """Whether the simulated clock advances between the steps, by the number of seconds in the field `quiet`."""
     tolerated: tuple[type[Exception], ...] = ()
     """Additional exception types that a controller may raise to reject a spec, without failing the check."""
     accesses: AccessLog = field(default_factory=AccessLog)
@@ -113,13 +113,16 @@ class StepRecord:
     inputs: list[str] = field(default_factory=list)
     """The changes that the step function itself made, as opposed to the controllers' reactions."""
     trace: set[str] = field(default_factory=set)
-    """The changes made by the step and by the tested controllers, and the cluster's own creations and deletions."""
+    """All changes made by the step and the tested controllers, plus the objects that the cluster created or deleted."""
     versions: list[Json] = field(default_factory=list)
     deleted: list[str] = field(default_factory=list)
     """The objects that a controller deleted during the step."""
     is_restored: bool = False
     is_orphaned: bool = False
-    """Whether the "orphan" fault was injected in this step. If this or `is_restored` is true, no further step runs."""
+    """Whether the "orphan" fault was injected in this step, so that an owner was deleted without its children.
+
+    If `is_orphaned` or `is_restored` is true, the remaining steps of the scenario are skipped.
+    """
 
     state: State | None = None
     """The state after the step, or None if the next step began before the controllers had converged.
@@ -130,7 +133,7 @@ class StepRecord:
     kept: set[str] = field(default_factory=set)
     """The objects that are meant to remain even when they are no longer needed."""
     shared: set[str] = field(default_factory=set)
-    """The ownerless objects that seem to be shared. They remained after the last reconciled object was deleted."""
+    """The objects without an owner that seem to be shared, because they outlived all reconciled objects."""
     written_once: set[str] = field(default_factory=set)
     ready: set[str] = field(default_factory=set)
     unready: dict[str, str] = field(default_factory=dict)
@@ -167,8 +170,8 @@ class ScenarioRun:
     possible: dict[Fault, str] = field(default_factory=dict)
     """Every fault that could have been injected, mapped to a description of the place where it would occur.
 
-    For example, a description can name a write and the line of code that sends the write. A place has the same
-    description in all steps and scenarios.
+    For example, a description can name a write and the line of code that sends the write. Such a description does not
+    depend on the step or the scenario in which the write occurs.
     """
     violation: Violation | None = None
     exceptions: dict[str, Raised] = field(default_factory=dict)

@@ -1,4 +1,7 @@
-"""Plays and checks the runs of one `assert_converges` call within the budget, and records what the runs covered."""
+"""Plays and checks the runs of one `assert_converges` call, and records what the runs covered.
+
+The *budget* is the limit on the total number of writes and reconciles in all runs.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +20,10 @@ from pysedna.testing.convergence.simulation import play
 
 _COMBINED_FAULTS = 4
 _DELETIONS = ("orphan", "foreground")
-# Most faults are injected into the same write several times: once for each distinct set of writes that a step with this
-# write makes (see `_context`). To save runs, the two faults below are repeated less often. At first, the controller
-# cannot tell them from the faults "rejected" and "crash", which already cover all those steps.
+# A controller may send the same write in several steps, each time together with different other writes. Most faults are
+# injected into that write once for each such combination of writes (see the function `_context`). To save runs, the
+# faults "late-write" and "old-leader" are repeated less often. To the controller, these two faults initially look like
+# the faults "rejected" and "crash", which are already injected for every combination of writes.
 _LATE_WRITES = ("late-write", "old-leader")
 # If the controller uses `random`, the run without faults is repeated this many times to find the values that vary. The
 # number is high enough to detect even a random choice between two values.
@@ -66,7 +70,7 @@ class Search:
         return any(fnmatchcase(name, text + rest) for text in self._skip for rest in ("", ":*", ".*"))
 
     def play(self, scenario: Scenario, faults: Sequence[Fault] = (), **options: Any) -> ScenarioRun:
-        """Play a run, and charge its cost against the budget."""
+        """Play a run, and count the run's writes and reconciles toward the `budget` of `assert_converges`."""
         is_replay = not options and self._replayed == (scenario.name, [*faults])
         self.has_replayed |= is_replay
         run = play(scenario, faults, silent=not is_replay, **options)
@@ -122,10 +126,11 @@ class Search:
         return problem and report(run, problem)
 
     def inject_faults(self, references: Sequence[Reference], *, repeats: bool) -> None:
-        """Play one run for each possible fault, until the budget is spent.
+        """Play one run for each possible fault, until the work limit (the `budget` of `assert_converges`) is reached.
 
         :param repeats: whether to also play faults that are probably redundant. A fault is redundant if it was already
-            injected at the same place, in another step in which the controller made the same writes.
+            injected at the same place (such as the same write) in an equivalent step. Two steps are equivalent if the
+            controller makes the same writes in both.
         """
         plan = [entry for entry in self._ranked(references) if repeats or entry[0] < math.inf]
         for number, (rank, reference, fault) in enumerate(plan):
@@ -145,8 +150,8 @@ class Search:
     def _follow_ups(self, run: ScenarioRun) -> Iterator[list[Fault]]:
         """Yield lists of further faults to combine with the single fault of `run`.
 
-        The first fault creates a situation that the run without faults never reaches, such as a missing child. Only a
-        second fault can test how the controller copes with faults in that situation.
+        The fault of `run` creates a situation that a run without faults never reaches, such as a missing child. To test
+        how the controller copes with faults in that situation, a second fault must be injected into the same run.
         """
         (first,) = run.faults
         possible = [each for each in run.possible if each.step == first.step and not each.extended]
@@ -158,8 +163,9 @@ class Search:
             yield from [relist, [*relist, *lags]] if lags else [relist]
         elif first.name == "delete-child":
             # A user has deleted a child. Let two consecutive writes time out and arrive late: the write that recreates
-            # the child, and the status write that reports the first timeout. If the next reconcile succeeds without
-            # writing the status, the late status write is accepted and leaves an outdated error in the status.
+            # the child, and the status write that reports the failure to recreate the child. If the next reconcile
+            # succeeds without writing the status, the late status write is accepted and leaves an outdated error in
+            # the status.
             later = [each for each in possible[possible.index(first) :] if each.name == "late-write"]
             for write in later[:1]:
                 yield [write, write._replace(target=str(int(write.target) + 1))]
@@ -167,10 +173,10 @@ class Search:
     def _ranked(self, references: Sequence[Reference]) -> list[tuple[float, Reference, Fault]]:
         """Return all possible faults with their ranks, in the order in which they should be played.
 
-        The *place* of a fault is where it occurs, such as a particular write in the controller's code. Its *context*
-        is the set of writes in the affected steps; see `_context`. Each fault is played once at every place before it
-        is repeated in another context. If the same fault is already planned with the same place and context, its rank
-        is infinite.
+        The *place* of a fault is where the fault occurs, such as a particular write in the controller's code. The
+        *context* of a fault is the set of writes in the affected steps; see the function `_context`. Each fault is
+        first played once at every place, and only then repeated in other contexts. A fault gets an infinite rank if the
+        list already has a fault with the same name, place and context.
         """
         contexts: defaultdict[object, set[object]] = defaultdict(set)
         ranked = []
@@ -220,11 +226,11 @@ class Search:
 def _context(fault: Fault, run: ScenarioRun, *, exact: bool) -> object:
     """Return a value that identifies the situation in which a fault occurs.
 
-    With `exact`, the value consists of the writes in the steps that the fault affects. Otherwise, the value only says
-    whether the last affected step deletes an object.
+    With `exact`, the returned value consists of the writes in the steps that the fault affects. Otherwise, the value
+    only says whether the last affected step deletes an object.
     """
-    # Give all "lag" faults the same context, so that they are not repeated in other steps. That is enough, because the
-    # "relist" fault also makes the cache stale, and is played in every context.
+    # Return a constant for "lag" faults, so that the same "lag" fault is not repeated in other steps. Playing it once
+    # is enough, because the "relist" fault also makes the cache stale, and is repeated in every distinct situation.
     if fault.name == "lag":
         return None
     step_records = run.step_records[fault.step : fault.step + 1 + (fault.extended or fault.name == "old-leader")]

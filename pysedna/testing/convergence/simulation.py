@@ -43,15 +43,15 @@ _EPOCH = 1_767_225_600  # 2026-01-01, the creation time of a fake client's initi
 # With `shifted=True`, a run starts this many seconds later. The offset changes the hour, the minute and the second.
 _SHIFT = 3661
 _LAG_SECONDS = 2.0
-# A lagging cache catches up after this many reconciles of one key. A controller may keep reconciling for as long as its
-# cache is stale, and this limit keeps such a controller from failing the check.
+# A lagging cache catches up after this many reconciles of one key. A correct controller may keep reconciling for as
+# long as its cache is stale. Without this limit, such a controller would be reported as not converging.
 _LAG_RECONCILES = 5
 _TICK = 0.001  # the simulated duration of a reconcile, in seconds
 _RECONCILES_PER_KEY = 200  # if one key is reconciled more often than this in one step, the controller does not converge
 _RECONCILES = 5000
 _MOVE_SECONDS = 1.0
 _MOVES = 500  # the maximum number of rounds of changes by the cluster's own controllers in one step
-_START_COST = 10  # starting a process costs as much of the budget as this many reconciles
+_START_COST = 10  # the amount added to `ScenarioRun.cost` for each start of the controller process; a reconcile adds 1
 _MISTAKES = (ArithmeticError, AttributeError, LookupError, NameError, TypeError)
 _EXPECTED = (InformersError, TemporaryError, TerminalError, Cancelled)  # exceptions that a reconcile may normally raise
 
@@ -94,8 +94,9 @@ def play(
     """Play the steps of a scenario with the given faults, and return the record of the run.
 
     :param shifted: whether to use different times, UIDs, resource versions and generated names than a normal run.
-    :param used: whether to play the steps once beforehand and delete their objects. The actual run then starts with a
-        fresh cluster, but the systems outside the cluster keep their state from the earlier run.
+    :param used: whether to play the steps once beforehand, and then delete the objects that the steps created. The
+        actual run starts with a fresh cluster, but the systems outside the cluster keep their state from the earlier
+        run.
     :param silent: whether to suppress all log messages.
     """
     with time_machine.travel(_EPOCH + _SHIFT * shifted, tick=False) as traveller, ExitStack() as stack:
@@ -130,7 +131,7 @@ class _Simulation:
         self._controller: Controller | None = None  # the controller that is currently reconciling
         # The heading for the current reconcile in the failure report. It is left out if the reconcile does nothing.
         self._heading = ""
-        # The delayed writes, each with the number of the step after which it reaches the server.
+        # The writes that a fault has delayed. Each entry has the number of the step after which the write arrives.
         self._late: list[tuple[int, Controller | None, Request]] = []
         self._expiring: list[str] = []  # the kinds whose lagging caches will catch up by listing again
         self._orphans: list[Record] = []  # the children whose owner was deleted with the policy Orphan in this step
@@ -224,8 +225,9 @@ class _Simulation:
             self._run_without_overlap()
         else:
             self._work(_LAG_SECONDS)
-        # An extended fault keeps the controller from finishing the previous step before this step begins. Such a fault
-        # must not be injected if this step depends on the previous step's result. That happens in two cases:
+        # An extended fault (a fault that lasts for two steps) keeps the controller from finishing the previous step
+        # before this step begins. Such a fault must not be injected if this step depends on the previous step's result.
+        # This step has such a dependency in two cases:
         # - This step reacts to the controller, for example by changing an object that the controller created.
         # - The controller rejects this step's spec, so the children from the previous step are expected to remain.
         if world.reactions > reactions or (self._process.errors and not self._run.faults):
@@ -235,9 +237,9 @@ class _Simulation:
     def _idle_time(self) -> float:
         """Return how many seconds to let pass before a step.
 
-        The result is 0 if one of the controller's timers could fire during the pauses between steps. This run is
-        compared with a run that only creates the object and has no pauses. If a timer fired here, the final states of
-        the two runs would differ.
+        The result is 0 if one of the controller's timers could fire during the pauses between steps. The reason is that
+        the current run is compared with a run that only creates the example object and has no pauses. If a timer fired
+        only in the current run, the final states of the two runs would differ.
         """
         scenario, is_at_rest = self._scenario, self._run.step_records[-2].state is not None
         has_timer = self._process.next_due() < self._clock.now() + scenario.quiet * (len(scenario.steps) + 1)
@@ -322,8 +324,9 @@ class _Simulation:
 
     def _disturb_objects(self) -> None:
         world = self._world
-        # Skip the "recreate" fault if a step has reacted to the controller, for example by writing a child's status.
-        # That step would not be repeated for the recreated object, so the state would differ.
+        # Skip the "recreate" fault, which deletes an object and creates it again, if a step has reacted to the
+        # controller, for example by writing a child's status. That step would not be repeated for the recreated object,
+        # so the resulting state would differ from the state without faults.
         for record in () if world.reactions else self._primaries():
             held = "deletionTimestamp" in record.metadata or record.manifest["metadata"].get("finalizers")
             if (
@@ -560,8 +563,8 @@ class _Simulation:
         if self._inject("rejected", number):
             raise ServiceUnavailableError("the server is shutting down")
         # The "old-leader" fault stalls the leader during this write, while another replica takes over. Simulate the
-        # takeover as a crash and restart. That is equivalent, because a leader that has lost its lease sends no further
-        # requests.
+        # takeover as a crash and restart. A crash has the same effect as a takeover, because a leader that has lost its
+        # lease sends no further requests.
         if self._inject("old-leader", number):
             self._delay(request, min(self._step + 1, len(self._scenario.steps)))
             raise Crash

@@ -154,7 +154,7 @@ def _common(first: Any, second: Any) -> Any:
     if isinstance(first, list) and isinstance(second, list):
         if len(first) != len(second):
             return first
-        # If the list is sorted, a random item can appear at any position. Replace all items with wildcards.
+        # The controller may have sorted the list, so a random item can be at any position. Use wildcards for all items.
         if not all(isinstance(item, dict) for item in first):
             return [ANY] * len(first)
         return [*map(_common, first, second)]

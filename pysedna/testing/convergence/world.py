@@ -173,8 +173,8 @@ class World:
         if self._inputs is not None:
             self._inputs.append(f"{'delete' if deleted else 'change' if old else 'create'} {title(obj)}")
             self.reactions += bool(record.creator or (old and old.get("status") != obj.get("status")))
-            # Also count a deletion with the Orphan policy as a reaction to the controller. Its result depends on which
-            # children the controller has created by that moment.
+            # Also count a deletion with the Orphan policy as a reaction to the controller. The result of such a
+            # deletion depends on which children the controller has created by that moment.
             self.reactions += "orphan" in (metadata.get("finalizers") or ())
             record.manifest = _with_changes(record.manifest, old, obj)
             manager = self.server.actions[-1].query.get("fieldManager") if self.server.actions else None

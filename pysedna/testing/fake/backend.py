@@ -433,7 +433,7 @@ class FakeStream(WatchStream):
     def end(self, error: Exception | None) -> None:
         """End the stream as a server would, so that the reader still receives the events that are already queued.
 
-        The caller must hold the condition's lock.
+        The caller must hold the lock of the condition variable `self._condition`.
         """
         self._ended = True
         self._error = error

@@ -44,8 +44,8 @@ def crds_of(module: ControllerModule, name: str) -> list[Json]:
     """Return the CRDs that the controller module defines.
 
     The module's `setup` function might need a cluster, so this function avoids calling it. `setup` is called only if
-    the module has CRDs outside the variable `CRD`. Such a CRD might be a child that a reconciler creates, and only
-    `setup` reveals whether it is.
+    the module has CRDs outside its variable `CRD`. Such a CRD might be a child object that a reconciler creates at run
+    time, instead of a CRD to install with the operator. Only calling `setup` can tell these two cases apart.
     """
     manager = offline_manager(name)
     if "setup" in module.variables and own_crds(module.variables, manager) != crds_in(module.variables.get("CRD")):

@@ -188,7 +188,8 @@ def _deployment(instance: Instance, declared: Declarations, options: Options) ->
     spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
     pod: Json = {
         "serviceAccountName": options.name,
-        # This time covers the preStop hook, 30 s in which the workers finish, and the sending of the last events.
+        # The grace period covers the preStop hook, 30 s in which the workers finish their reconciles, and the sending
+        # of the last Kubernetes events.
         "terminationGracePeriodSeconds": 45,
         "securityContext": {"runAsNonRoot": True, "runAsUser": 65532, "seccompProfile": {"type": "RuntimeDefault"}},
         "topologySpreadConstraints": [{**spread, "labelSelector": {"matchLabels": labels}}],

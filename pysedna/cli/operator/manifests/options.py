@@ -13,8 +13,8 @@ from pysedna.cli.manager_options import SUBDOMAIN
 
 OPTIONS_FILE = "options.yaml"
 
-# The name must start with a letter, as the name of a Service must. It has at most 40 characters, which leaves room for
-# a suffix in the name of a Deployment.
+# Validates the name of the generated objects. That name must start with a letter, as the name of a Service must. It has
+# at most 40 characters, which leaves room for a suffix in the name of a Deployment.
 _NAME = re.compile(r"[a-z]([-a-z0-9]{0,38}[a-z0-9])?")
 # These names would collide with built-in ClusterRoles, the namespace kube-system, or the default ServiceAccount.
 _RESERVED = ("admin", "cluster-admin", "edit", "view", "kube", "default")

@@ -24,7 +24,10 @@ def to_yaml(owned: Owned) -> str:
 
 
 def warnings(before: Mapping[str, str], after: Mapping[str, str]) -> Iterator[str]:
-    """Yield a warning for each reconciler or owned kind that is in the files `before` but not in the files `after`."""
+    """Yield a warning for each reconciler or owned kind that the previous release had, and the next release lacks.
+
+    `before` holds the generated files of the previous release, and `after` those of the next release.
+    """
     now = _read(after)
     for name, kinds in _read(before).items():
         if name not in now:

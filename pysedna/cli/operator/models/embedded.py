@@ -52,7 +52,7 @@ def built_in_class(schema: Json) -> type | None:
 
 def _resembles(schema: Json, cls: type) -> bool:
     fields, properties = _fields(cls), schema.get("properties") or {}
-    if "spec" in fields:  # recognize a template by its spec alone, because the schema may omit its metadata
+    if "spec" in fields:  # recognize a type like a pod template by its spec alone: the schema may omit the metadata
         return _resembles(properties.get("spec", {}), _members(fields["spec"].type)[0])
     return 2 * len(properties) > len(fields) and not properties.keys() <= _COMMON
 
@@ -60,7 +60,7 @@ def _resembles(schema: Json, cls: type) -> bool:
 def _fits(schema: Json, hint: Any) -> bool:
     members = _members(hint)
     if schema.get("x-kubernetes-int-or-string"):
-        return str in members  # lightkube declares a quantity as str; that suffices because Go writes it as a string
+        return str in members  # lightkube declares a quantity as str, and Go clients always write quantities as strings
     first = members[0]
     if get_origin(first) is list:
         return schema.get("type") == "array" and _fits(schema.get("items", {}), get_args(first)[0])

@@ -23,7 +23,8 @@ from pysedna.cli.operator.models.embedded import built_in_class
 _OPEN = "x-kubernetes-preserve-unknown-fields"
 _IMPORTED = {"Annotated", "Any", "CustomResource", "Literal", "Meta", "Struct", "UnsetType"}
 _WORD = re.compile(r"[A-Z]{2,}s(?![a-z])|IPv\d|[A-Z]+\d*(?![a-z])|[A-Z]?[a-z]+\d*|\d+")
-# A field must not have one of the names below. It would shadow a type or function that later fields of its class use.
+# A generated field must not have one of the names below. Such a field would shadow a type or function that later fields
+# of the same class use.
 _HIDDEN = {"bool", "dict", "field", "float", "int", "list", "str"}
 _SINGULARS = (("ies$", "y"), ("(ss|ch|sh|x|tus|lias)es$", r"\1"), ("(?<!s|u|i)(?<!lia)(?<!Tl|Dn)s$", ""))
 
@@ -146,8 +147,8 @@ class _Classes:
 def _names(path: tuple[str, ...]) -> list[str]:
     """Return the possible names for the class of a field, shortest first.
 
-    `path` lists the kind, the field's parents and the field itself. Each name is the name of the field, prefixed with
-    zero or more of the names before it in `path`.
+    `path` lists the kind, the field's parents and the field itself. Each class name ends with the name of the field.
+    Longer class names put more and more of the preceding elements of `path` in front.
     """
     kind, *steps = path
     inner = [step for step in steps[:-1] if step != "Spec"] + steps[-1:]
@@ -172,6 +173,6 @@ def _singular(name: str) -> str:
 
 
 def _description(schema: Json) -> Json:
-    """Return the first paragraph of the description."""
+    """Return the first paragraph of the description in `schema`."""
     text = " ".join((schema.get("description") or "").strip().partition("\n\n")[0].split())
     return {"description": textwrap.fill(text, 100, break_long_words=False, break_on_hyphens=False)} if text else {}

@@ -83,7 +83,7 @@ def _generate(classes: Mapping[str, Json], kinds: Mapping[str, str]) -> str:
 def _with_none(text: str) -> str:
     """Rewrite the generated code so that an absent field is None instead of UNSET, as in lightkube's classes.
 
-    The generator has no option for this.
+    datamodel-code-generator has no option to use None for absent fields.
     """
     imports = "from msgspec import Struct, field" if "(Struct, " in text else "from msgspec import field"
     text = re.sub(r"^from msgspec import .*\n", "", text, count=1, flags=re.MULTILINE)

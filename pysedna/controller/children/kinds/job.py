@@ -48,7 +48,7 @@ class JobRules(KindRules):
 
     @staticmethod
     def normalize(manifest: Json) -> None:
-        """Move the TTL of a Job from its spec into an annotation, where it has no effect until we move it back."""
+        """Move a Job's ttlSecondsAfterFinished into an annotation, so that the TTL has no effect until we set it."""
         if isinstance(spec := manifest.get("spec"), dict) and _TTL in spec:
             manifest["metadata"].setdefault("annotations", {})[_WITHHELD] = str(spec.pop(_TTL))
 
@@ -118,7 +118,7 @@ class JobRules(KindRules):
         return completed if completed and completed.digest == self._run_digest(child) else None
 
     def _record(self) -> Mapping[str, CompletedJob]:
-        """Return the completed Jobs of the owner, by key."""
+        """Return the completed Jobs that the owner's annotation lists, by the key of each Job."""
         return _decode(self._owner.obj.annotations.get(self.record_prefix + self._owner.engine.name, "{}"))
 
     def _write_record(self, record: Mapping[str, CompletedJob]) -> None:

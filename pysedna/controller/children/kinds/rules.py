@@ -39,7 +39,7 @@ class KindRules:
     """Whether to apply a manifest only if the child's generation has not changed since the reconcile function started.
 
     A reconcile function may copy fields from the stored child, such as the replicas. If the child changes meanwhile,
-    the manifest would undo that change. For most kinds, that does little harm.
+    applying the manifest would undo that change. For most kinds, undoing such a change does little harm.
     """
     record_prefix: ClassVar[str] = ""
     """The prefix of the owner annotation in which this kind keeps its state (its *record*), or "" if it keeps none.
@@ -104,7 +104,10 @@ class KindRules:
         return ""
 
     def stand_in(self, child: Desired) -> Object | None:
-        """Return a placeholder for the reconcile function if `next_write` does not create the missing `child`."""
+        """Return a placeholder object for a `child` that does not exist and that `next_write` does not create.
+
+        The reconcile function receives the placeholder instead of the stored child.
+        """
         return child.read
 
     # The record: state that a kind keeps in an annotation of the owner

@@ -9,8 +9,9 @@ Secrets differ from other kinds in three ways:
    even after a restart.
 3. The stored values of an immutable Secret may differ from its manifest. If the author has changed the manifest, the
    Secret has to be replaced. If a webhook has rewritten the values, we must not replace the Secret, because we would
-   replace it again in every reconcile. For other kinds, digests of the last manifest tell these cases apart. For a
-   Secret, we use a dry run to ask the server what it would store for the current manifest.
+   replace it again in every reconcile. For other kinds, we tell a changed manifest from a webhook's rewrite by storing
+   digests of the last manifest. For a Secret, we use a dry run to ask the server what it would store for the current
+   manifest.
 """
 
 from __future__ import annotations
@@ -63,7 +64,8 @@ class SecretRules(KindRules):
         data, present = dict(child.manifest["data"]), _data(stored)
         if child.read or not child.owns.update or not stored.get("immutable") or data.items() <= present.items():
             return child
-        # A webhook may generate a random value. Send two dry runs: if they disagree on a value, keep the stored value.
+        # A webhook may generate a random value. So send two dry runs. If their results differ for a key of the Secret,
+        # keep the stored value of that key.
         first, second = self._admitted_data(child), self._admitted_data(child)
         for name in data.keys() & present.keys():
             if first.get(name) == present[name] or first.get(name) != second.get(name):
@@ -82,7 +84,8 @@ class SecretRules(KindRules):
             if secret is None:
                 continue
             # A Secret restored from a backup also has a new uid, but it has its old values and needs no warning. Warn
-            # before writing the annotation, so that a crash in between repeats the warning instead of losing it.
+            # before recording the new uid in the owner's annotation. If the operator crashes between the two steps, the
+            # warning is then repeated instead of lost.
             has_new_uid = uids.get(key, secret.uid) != secret.uid
             if has_new_uid and fields.was_created_by(secret.to_dict(), self._owner.engine.name):
                 self._owner.warn("SecretRecreated", _RECREATED.format(ChildId.of(secret)))

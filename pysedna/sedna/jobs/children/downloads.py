@@ -25,7 +25,10 @@ _SMALL = {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "1",
 
 
 def is_download(container: Mapping[str, Any]) -> bool:
-    """Return whether an init container is a download container that the manager added. Also accepts its status."""
+    """Return whether an init container is a download container that the manager added.
+
+    The argument can be either the spec or the status of the container.
+    """
     return container.get("name") == INITIALIZER or is_hub_download(container)
 
 
@@ -34,7 +37,8 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: st
 
     :param worker: the name under which the node's model cache keeps the worker's models (see `with_hub_settings`).
     """
-    # Copy the settings of the container with the highest memory limit. A sidecar's limit may be too low for a download.
+    # Copy the settings of the worker's container that has the highest memory limit. The memory limit of a sidecar
+    # container may be too low for a download.
     main = max(
         pod_spec["containers"], key=lambda container: _amount(_field(container, "resources", "limits"), "memory")
     )

@@ -84,7 +84,10 @@ class HubDownloads:
 
 
 def is_hub_download(container: Mapping[str, Any]) -> bool:
-    """Return whether a container is a hub download container that the manager added. Also accepts its status."""
+    """Return whether a container is a hub download container that the manager added.
+
+    The argument can be either the spec or the status of the container.
+    """
     return str(container.get("name")).startswith(CONTAINER_PREFIX)
 
 
@@ -116,8 +119,8 @@ def downloaded_commits(pod: Object) -> dict[str, Report]:
 def has_other_commit(pod: Object, manifest: Mapping[str, Any]) -> bool:
     """Return whether the commit that a pod has downloaded differs from the commit that `manifest` asks for.
 
-    The first pods of a job each ask the hub which commit the branch points to. If the branch moves between their
-    requests, the pods get different commits.
+    When a job starts, each of its pods separately asks the hub which commit the model's branch points to. If the branch
+    moves between these requests, the pods get different commits.
     """
     reports = _reports(pod)
     return any(

@@ -1,4 +1,4 @@
-"""What the status of a pod says about its worker: whether it runs or has ended, and what keeps it from running.
+"""Reads a pod's status to find out whether its worker is running or has ended, and what keeps it from running.
 
 The phase of a pod that is being deleted is ignored: its containers are being stopped, and the kubelet may report them
 as failed or as succeeded. A pod that the kubelet itself has stopped, for example in an eviction, counts as failed

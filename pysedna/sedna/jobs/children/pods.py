@@ -86,7 +86,8 @@ def _container(container: Mapping[str, Any], environment: Sequence[Variable], st
         result["env"] = env
     mounts = [*(container.get("volumeMounts") or ())]
     taken = {_path(mount) for mount in mounts}
-    # The API server rejects two mounts with the same path, so skip our mount if the user already has one there.
+    # The API server rejects two mounts with the same path. So if the user's template already mounts something at a
+    # path, do not add the manager's mount for that path.
     mounts += [mount for mount in storage.mounts if _path(mount) not in taken]
     if mounts:
         result["volumeMounts"] = mounts

@@ -153,8 +153,8 @@ def storage(
         if isinstance(place, Problem):
             return place
         if place.hub_directory and any(other.hub_directory == place.hub_directory for _, other in places):
-            # Another Model of this worker uses the same repository and revision. The two Models can select different
-            # files, so each Model gets its own directory.
+            # Two Models of this worker use the same hub repository and revision. The two Models can select different
+            # files, so each Model gets its own download directory.
             place = _numbered(place, len(places))
         places.append((source, place))
     inside = _credentials(source for source, place in places if place.fetch is None)

@@ -49,8 +49,8 @@ from pysedna.sedna.jobs.reconcile.watches import ByJob, watches_of
 ANSWER_SECONDS = 90.0
 HOT_UPDATE_SECONDS = 600.0  # how long a running inference worker may take to load a new model after noticing it
 RESULT_SECONDS = 60.0  # how long we wait for a worker's result after the worker's pod has succeeded
-# The interval between checks for a node's answer. If twice this time or more passes between two checks, we assume that
-# the manager was interrupted, and the timeout for the answer starts again.
+# The seconds between two checks of whether a node has answered. If a check happens `2 * CHECK_SECONDS` or more after
+# the previous check, we assume that the manager was interrupted, and the timeout for the node's answer starts again.
 CHECK_SECONDS = 15.0
 
 
@@ -70,7 +70,7 @@ class _ExpectedReport:
 
 @dataclass(frozen=True, slots=True)
 class _Timer:
-    """The start time of the manager's current wait for a node's answer, and the time of its last check for it."""
+    """When the manager began to wait for a node's answer, and when it last checked whether the answer has arrived."""
 
     expected: _ExpectedReport
     started: float
@@ -80,7 +80,10 @@ class _Timer:
 def add_learning_controllers(
     manager: Manager, kind: JobKind[Any], *, options: JobOptions | None, sink: EdgeSink | None
 ) -> Controller:
-    """Add the controller for one kind of learning job. With a `sink`, add a second one that sends jobs to nodes."""
+    """Add the controller for one kind of learning job.
+
+    If `sink` is given, also add a second controller, which sends the jobs to edge nodes.
+    """
     controller = add_job_controller(manager, kind, options=options, sink=None)
     manager.permit(MODEL, "patch", subresource="status")  # to update the metrics when a job deploys a new model
     if sink is None:
@@ -119,8 +122,8 @@ class LearningClaims:
         and the timeout for a node's answer does not run.
         """
         seen = Object.from_dict(obj)
-        # Remove the timer that measures the wait for a node's answer. Only `_expect` stores the timer again, so the
-        # timer is reset if this method returns before it calls `_expect`.
+        # Remove the timer that measures the wait for a node's answer. The method `_expect` puts the timer back if the
+        # job is still waiting. So if this reconcile returns without calling `_expect`, the timer is reset.
         timer = self._timers.pop(seen.key, None)
         if is_paused and obj["status"].get("observedGeneration") != seen.generation:
             return None
@@ -231,7 +234,7 @@ class LearningClaims:
         if timer is not None and timer.expected == expected:
             # Check that the API server is reachable. During an outage, the node's answer may have arrived but cannot be
             # written to the status, so the stage must not fail. In that case, the following request raises an
-            # exception, which resets the timer.
+            # exception, and the timeout for the node's answer starts again from zero.
             context.client.resource(self._kind.resource).get(key)
             if self._clock.now() - timer.checked < 2 * CHECK_SECONDS:
                 started = max(timer.started, delivered)
@@ -263,7 +266,7 @@ class LearningClaims:
 
 
 def _with_obstacle(conditions: Sequence[Condition], *, obstacle: str | None) -> Sequence[Condition]:
-    """Return the conditions with `obstacle` as the message of the last condition.
+    """Return the conditions with the text `obstacle` as the message of the last condition.
 
     `obstacle` says why the job cannot be sent to a node. If the job controller has already reported a problem of its
     own, that problem is kept instead.

@@ -87,8 +87,8 @@ def convert(snapshot: JobSnapshot, inputs: RoundInputs, pod: Object | None) -> C
     origin = {"dataset": inputs.dataset, "basis": inputs.basis, "models": base_models(conditions)}
     stores = {"store": inputs.store, "modelStore": inputs.store}
     added: dict[tuple[str, str], dict[str, Any]] = {
-        # `start` counts how often a round was started over. It begins at 1 here, because Sedna's manager has already
-        # started the current round once.
+        # The key "start" in the data of the Train/Waiting condition counts how often a round was started over. The
+        # count is 1 here, because Sedna's manager has already started the current round once.
         (TRAIN, WAITING): {**before, **origin, **stores, "start": 1, "failures": 0},
         (TRAIN, READY): {"samples": used},
         (TRAIN, STARTING): {"samples": used},
@@ -161,9 +161,10 @@ def _reads_input(pod: Object, ready: Condition) -> bool:
 def _smallest_round(job: Job[Any]) -> int:
     """Return the smallest number of new samples that triggers a training.
 
-    The current round has at least this many new samples. To estimate how many samples earlier rounds have used, the
-    caller subtracts this number from the total. The newest samples thus count as unused. So the round's evaluation gets
-    those samples, and if the round fails, those samples trigger the round again.
+    The current round has at least the returned number of new samples. To estimate how many samples earlier rounds have
+    used, the caller subtracts the returned number from the total number of samples. The newest samples thus count as
+    unused, so they are available for the round's evaluation. If the round fails, these unused samples also trigger the
+    round again.
     """
     threshold = max(0.0, job.spec.train_spec.trigger.condition.threshold)
     needed: float = (threshold + 1) / (job.spec.dataset.train_prob or 1)

@@ -217,8 +217,8 @@ def _pods(
         )
     for pod in old:
         desired.pop(pod.name, None)
-    # Delete old pods first, and create new pods in a later reconcile. If one call did both, `apply_children` would keep
-    # an old pod for as long as the API server rejects a new pod.
+    # Delete old pods first, and create new pods in a later reconcile. If a single call of `apply_children` had to do
+    # both, it would not delete an old pod for as long as the API server rejects a new pod.
     deletes = any(name not in desired and pod.deletion_timestamp is None for name, pod in live.items())
     return {name: pod for name, pod in desired.items() if name in live or not deletes}
 
@@ -305,7 +305,8 @@ def _revision(model: Model) -> str:
 def _mark_replaced_model(job: Job[Any], found: ResolvedReferences, inputs: RoundInputs) -> Sequence[Condition]:
     """In the state Deploy/Ready, return the conditions with a record of the Model that is about to be overwritten.
 
-    The record is the Model's current `_revision` (a hash of its UID and status), which `_model_status` needs later.
+    The record is a hash of the Model's UID and status. The function `_model_status` later uses the hash to check that
+    the Model has not changed since the deployment began.
     """
     model, conditions = _deployed_model(job, found), job.conditions
     if model is None or state(conditions) != (stages.DEPLOY, stages.READY) or not is_based_on(conditions, inputs):
@@ -316,9 +317,9 @@ def _mark_replaced_model(job: Job[Any], found: ResolvedReferences, inputs: Round
 def _model_status(job: Job[Any], found: ResolvedReferences) -> tuple[ObjectKey, Mapping[str, Any]] | None:
     """Return the patch that writes the metrics of a newly deployed model to the status of its Model.
 
-    When a job deploys a model, it records the Model's `_revision` (a hash of its UID and status). The patch is returned
-    only while the Model still has that revision, so newer metrics are never overwritten. Comparing timestamps instead
-    would not work, because the Model's timestamps come from the clocks of the API server and of other managers.
+    When a job deploys a model, the job records a hash of the Model's UID and status (see `_revision`). The patch is
+    returned only while the Model still has that hash, so newer metrics are never overwritten. Comparing timestamps
+    instead would not work, because the Model's timestamps come from the clocks of the API server and of other managers.
     """
     model, deployed = _deployed_model(job, found), newest(job.conditions, stages.DEPLOY, stages.READY)
     if model is None or deployed is None or data_of(deployed).get("replaces") != _revision(model):

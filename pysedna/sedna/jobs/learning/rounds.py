@@ -25,10 +25,10 @@ All other transitions are caused by reports from the nodes (see `pysedna.sedna.e
 a stage from Waiting to Ready, and the workers report Completed. Whether a report is overdue depends on the connections
 to the nodes, so timeouts are handled in `edge_controller`.
 
-The data of the Train/Waiting condition records the starting point of the round. It holds the number of earlier rounds,
-the samples that those rounds used, and the `models` that they produced. `start` counts how often the job has restarted
-a round. The data also records the output directory of this round (`store`) and the directory with the earlier models
-(`modelStore`), because `outputDir` in the spec may change later.
+The data of the Train/Waiting condition records the starting point of the round. The data holds the number of earlier
+rounds, the samples that those rounds used, and, under the key `models`, the models that those rounds produced. The key
+`start` counts how often the job has restarted a round. The data also records the output directory of this round (key
+`store`) and the directory with the earlier models (key `modelStore`), because `outputDir` in the spec may change later.
 """
 
 from __future__ import annotations
@@ -44,8 +44,8 @@ from pysedna.sedna.jobs.children.pod_state import PodState
 from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY, MAX_DELAY
 from workqueue.rate_limiters import exponential_delay
 
-# If a round ends with an unusable result and has failed this many times, it is not retried until the number of samples
-# or the spec changes.
+# The number of failures of one round after which an unusable result stops the automatic retries. The round is then
+# retried only when the number of samples or the job's spec changes.
 UNFIT_ATTEMPTS = 3
 _NEXT = {stages.TRAIN: stages.EVAL, stages.EVAL: stages.DEPLOY}
 
@@ -125,8 +125,8 @@ def is_based_on(conditions: Sequence[Condition], inputs: RoundInputs) -> bool:
 def _reject(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> list[Condition]:
     """Fail the round because a worker has reported an unusable result.
 
-    On the last allowed attempt, the Failed condition records the number of samples and the job's generation. `step`
-    then retries the round only after one of these two values has changed.
+    If the round has now failed at least `UNFIT_ATTEMPTS` times, the Failed condition records the number of samples and
+    the job's generation. The function `step` then retries the round only after one of these two values has changed.
     """
     stage, _ = state(conditions)
     message, data = inputs.unfit, None
@@ -166,14 +166,15 @@ def _start_over(conditions: Sequence[Condition], inputs: RoundInputs, now: str) 
 def _prepare(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequence[Condition]:
     """Make the transition out of the state Ready.
 
-    The number of samples is recorded immediately, because more samples may arrive before the worker starts.
+    For a training, the Dataset's number of samples is recorded in the condition immediately, because more samples may
+    arrive before the training worker starts.
     """
     stage, _ = state(conditions)
     if stage == stages.DEPLOY:
         return put(conditions, stage, stages.RUNNING if inputs.hot_update else stages.COMPLETED, now)
     if stage == stages.TRAIN and inputs.basis and round_of(conditions[-1]) > _base(conditions).get("round", 0) + 1:
         # The local controller reports a higher round number than expected, so it has skipped a round. The samples that
-        # it took for the skipped round would be missing from this training. So start the round over.
+        # the local controller assigned to the skipped round would be missing from this training. So restart the round.
         return _start_over(conditions, inputs, now)
     data = data_of(conditions[-1])
     taken = {} if stage == stages.EVAL else {"samples": data.get("samples", inputs.samples)}

@@ -1,6 +1,7 @@
 """The rules by which a local controller starts a training, as in Sedna's `pkg/localcontroller/trigger`. Does no I/O.
 
-The manager does not decide when a training starts. It evaluates the same rules only to tell when a training is overdue.
+The local controller alone decides when a training starts. The manager evaluates the local controller's rules
+only to tell when a training is overdue.
 """
 
 from __future__ import annotations

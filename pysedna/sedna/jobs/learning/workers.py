@@ -35,7 +35,7 @@ class StageInputs:
 
 
 class Store(msgspec.Struct, frozen=True, rename="camel"):
-    """Where a round writes its results, and the Secret for that location."""
+    """The directory to which a round writes its results, and the Secret with the credentials for that directory."""
 
     output_dir: str
     credential_name: str | None = None
@@ -58,7 +58,8 @@ def deployed_store(job: Job[Any]) -> Store:
 def _recorded_store(job: Job[Any], condition: stages.Condition | None, field: str) -> Store:
     """Return the output directory and the Secret that are recorded under `field` in a condition's data.
 
-    If the recorded directory is inside the job's current `outputDir`, the job's current Secret is used for it.
+    If the recorded directory is inside the job's current `outputDir`, the result has the job's current Secret instead
+    of the recorded Secret.
     """
     current = current_store(job)
     try:

@@ -1,6 +1,6 @@
 """Decides whether the reconcile of a job may be delayed after a watch event. The functions here do no I/O.
 
-When several workers start together, the delay lets one reconcile handle all their events with a single status write.
+When several workers start together, delaying the reconcile lets it handle all their events with a single status write.
 
 Kubernetes' Job controller delays all pod events by a second (`SyncJobBatchPeriod`). Here, only events that report the
 progress of starting workers are delayed. An event is handled at once if a child must be created or repaired, if a final

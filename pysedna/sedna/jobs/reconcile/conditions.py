@@ -109,7 +109,7 @@ def set_condition(
     message: str = "",
     observed_generation: int | None = None,
 ) -> list[Condition]:
-    """Return the conditions with one condition of the given type, which replaces all older conditions of that type.
+    """Return the conditions with a new condition of the given type in place of all older conditions of that type.
 
     A long message is shortened.
     """

@@ -4,8 +4,8 @@ Each kind of job has a `Lifecycle` object, which says how its workers run: to co
 object decides which children (such as pods, Deployments and Services) are desired now, and `apply_children` creates,
 updates and deletes the children to match.
 
-Between reconciles, this module remembers only two things. The first is the time at which it first saw that a pod had
-ended. The second is any failure to update a Model's status or to delete a job whose TTL has expired.
+Between reconciles, this module remembers only two things. The first is the time at which the reconciler first saw that
+a pod had ended. The second is any failure to update a Model's status or to delete a job whose TTL has expired.
 """
 
 from __future__ import annotations
@@ -213,9 +213,9 @@ class JobReconciler(Generic[S]):
 
     def _observe(self, job: Job[S], workers: Sequence[Worker], now: str, context: Context) -> Observed:
         key, is_service = job.object.key, self._lifecycle.workload_kind == DEPLOYMENT
-        # Read the job's pods from the cache before reading its children. If a pod reaches the cache between the two
-        # reads, its UID is missing from `Observed.known`. `_confirm` then finds a pod on the API server that is not in
-        # `known`, and cancels the reconcile before any worker is started.
+        # Read the job's pods from the cache before reading the job's children. If a pod reaches the cache between the
+        # two reads, the pod's UID is missing from the set of known pods (`Observed.known`). The method `_confirm` then
+        # finds an unknown pod on the API server, and cancels the reconcile before any worker is started.
         pods = self.by_job.find(POD, key)
         kinds = [POD, SERVICE, *([DEPLOYMENT] if is_service else [])]
         kinds += [AUTOSCALER] if is_service and context.serves(AUTOSCALER) else []

@@ -115,7 +115,8 @@ def changes(desired: Children, observed: Observed, job: Job[Any]) -> bool:
 def names_taken(planned: Children, observed: Observed, job: Job[Any]) -> list[Problem]:
     """Return a problem for each desired child that cannot be created because another object has its name.
 
-    The pods of an earlier job of the same name are left out, because the function `old_workers` reports them.
+    No problem is returned if the name is taken by a pod of an earlier job of the same name, because the function
+    `old_workers` reports such pods.
     """
     earlier = {(POD, pod.name) for pod in observed.earlier}
     return [

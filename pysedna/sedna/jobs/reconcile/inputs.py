@@ -107,9 +107,10 @@ def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
     for key, location in started.items():
         if key in changed or in_job[key].commit:
             found = _with_object(found, key, location, in_job[key].commit)
-    # Each pod records its own Models and Datasets in an annotation. The first pod also records the Models and Datasets
-    # of all other workers, so that a training worker's Dataset is still known after that worker's pod is gone. If every
-    # pod recorded everything, the total size of the annotations would grow quadratically with the number of workers.
+    # Each pod records its own Models and Datasets in an annotation. The pod of the job's first worker also records the
+    # Models and Datasets of all other workers, so that a training worker's Dataset is still known after the training
+    # worker's pod is gone. If every pod recorded everything, the total size of the annotations would grow quadratically
+    # with the number of workers.
     workloads = [
         _record(
             workload,

@@ -73,7 +73,10 @@ class Attempts:
     count: int = 0
 
     def next_start(self, observed: Observed) -> float:
-        """Return the Unix time at which new pods may start. The delay starts at 10 s and doubles with each failure."""
+        """Return the Unix time at which new pods may start.
+
+        The delay after a failed pod starts at 10 seconds, and doubles with each further failure.
+        """
         ends = [end for pod in self.past if (end := observed.ended.get(pod.uid)) is not None]
         return max(ends) + exponential_delay(FIRST_DELAY, len(self.past) - 1, MAX_DELAY) if ends else 0.0
 

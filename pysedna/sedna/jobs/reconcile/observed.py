@@ -1,7 +1,7 @@
 """The objects that a reconcile finds for a job.
 
-The children of the job come from `Context.children`. If a deleted job had the same name, the objects that it has left
-behind are not counted as children of the new job.
+The children of the job come from `Context.children`. A job may have the same name as an earlier job that was deleted.
+The objects that the deleted job has left behind are not counted as children of the new job.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The controller of Models and Datasets, which reports in their status whether jobs can use them.
 
-The controller of a job does the same checks when it starts the job's workers. The controller in this module reports a
-problem earlier, as soon as the Model or Dataset is created.
+The controller of a job also checks the job's Models and Datasets, but only when it starts the job's workers. The
+controller in this module reports a problem earlier, as soon as the Model or Dataset is created.
 """
 
 from __future__ import annotations

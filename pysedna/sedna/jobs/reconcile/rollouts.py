@@ -4,10 +4,10 @@ Many workers have to stop before their replacements start, because both would ne
 replacement downloads its model in an init container. If that download failed after the old worker had stopped, no
 worker would be left to serve requests.
 
-To prevent that, a separate *download pod* first runs the replacement's downloads on each node of the worker. Meanwhile
-the old worker is *held*, which means that its Deployment or pod stays as it is. Afterwards, a model from a hub is in
-the model cache of the node. Where there is no such cache, the replacement downloads the model again, but we already
-know that the download works.
+To avoid being left without a worker, a separate *download pod* first runs the replacement's downloads on each node of
+the worker. Meanwhile the old worker is *held*, which means that its Deployment or pod stays as it is. When the download
+pod has finished, a model from a hub is in the model cache of the node. If the node has no model cache, the replacement
+downloads the model again, but we already know that the download works.
 
 A worker is held even if it is unhealthy. Otherwise, a worker that has just crashed or whose node has rebooted would be
 replaced even though the new Model cannot be downloaded.
@@ -52,7 +52,8 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
     for workload, storage in _downloading(snapshot):
         other = storage_of(workload.worker.inputs, private)
         if other != storage and not isinstance(other, Problem) and not _is_settled(workload, snapshot):
-            # A download pod's name is derived from the spec hash. An empty hash gives a name that no real pod has.
+            # The dry run needs a pod name that is not taken. A download pod's name is derived from the spec hash, and
+            # an empty hash gives a name that no real pod has.
             probe = replace(workload, spec_hash="")
             answer = dry_run(download_pod(snapshot.job, probe, storage, ""))
             if answer is not None and answer != dry_run(download_pod(snapshot.job, probe, other, "")):
@@ -112,7 +113,8 @@ def _step(workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot
 
 def _hold_reason(steps: Sequence[_Step]) -> Problem | None:
     waits = [step.wait for step in steps if step.wait is not None]
-    # Sort failures first, because `combine` uses the reason of the first problem.
+    # Put failed downloads before running downloads, because `combine` merges the problems into a single problem that
+    # has the reason of the first problem in the list.
     problem = combine(sorted(waits, key=lambda wait: wait.reason == DOWNLOADING))
     if problem is None:
         return None

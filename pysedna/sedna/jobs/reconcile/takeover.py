@@ -130,9 +130,10 @@ def _match(
 
 
 def _stand_in(workload: Workload, pod: Object | None) -> Workload:
-    """Return the workload with the kind and name of its adopted pod, if there is one.
+    """Return the workload with its kind and name changed to match `pod`, the pod that was adopted for the workload.
 
-    In a service, an adopted pod that has ended is ignored, so that a Deployment replaces it.
+    The workload is returned unchanged if `pod` is None. It is also unchanged if it belongs to a Sedna service and `pod`
+    has ended, so that a Deployment replaces the pod.
     """
     if pod is None or (workload.kind == DEPLOYMENT and not is_active(pod)):
         return workload

@@ -1,6 +1,6 @@
 """The watches that trigger the reconcile of a job, in addition to the watches on its own children.
 
-A job is reconciled when an object that it refers to changes, and when a pod that is labeled with the job's name
+A job is reconciled when an object that the job refers to changes, and when a pod that is labeled with the job's name
 changes. An unrelated object may also occupy a name that one of the job's children needs. The job is reconciled when
 such an object is created or deleted.
 """

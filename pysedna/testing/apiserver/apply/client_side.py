@@ -1,7 +1,8 @@
 """Handles the annotation of client-side `kubectl apply`, so that kubectl can switch to server-side apply.
 
-The annotation records the last configuration that was applied client-side. When kubectl later uses server-side apply,
-it can take ownership of the fields in that configuration without causing conflicts.
+The annotation `kubectl.kubernetes.io/last-applied-configuration` records the last configuration that was applied
+client-side. When kubectl later uses server-side apply, kubectl can take ownership of the fields in that configuration
+without causing conflicts.
 """
 
 from __future__ import annotations

@@ -24,7 +24,8 @@ FIELD: Fields = {}
 _ITSELF = {".": FIELD}
 """Another way to write `FIELD`, in which the key "." states that the field itself is in the set.
 
-Unlike the empty dict `FIELD`, this form keeps its meaning when it is merged with a subtree that has children.
+When this form is merged with a subtree that has children, the result still says that the field itself is in the set.
+With the empty dict `FIELD`, that information would be lost.
 """
 ABSENT: Any = object()
 """A placeholder for the value of a field that is missing from a map."""
@@ -196,7 +197,7 @@ def _collect_applied(schema: Schema, value: Any, path: Path, *, itself: bool) ->
 
 
 def with_declared_parents(schema: Schema, fields: Fields) -> Fields:
-    """Return `fields`, and add each ancestor of these fields that the schema declares by name."""
+    """Return `fields` together with those of their ancestors that the schema declares by name."""
     result = {}
     for element, below in fields.items():
         if below:

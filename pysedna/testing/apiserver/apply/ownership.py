@@ -154,7 +154,11 @@ def apply(
 
 
 def _prune(schema: Schema, new: Json, before: Fields, owned: Fields) -> Json:
-    """Return `new` without the fields that are in `before` (the writer's previous apply) but not in `owned`."""
+    """Return `new` without the fields that a field manager no longer applies and that nobody else owns.
+
+    :param before: the fields of that field manager's previous apply
+    :param owned: the fields of its current apply, together with the fields of all other field managers
+    """
     if not difference(before, owned):
         return new
     gone = difference(with_declared_parents(schema, before), with_declared_parents(schema, owned))

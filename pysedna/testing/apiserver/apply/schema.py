@@ -40,7 +40,10 @@ class Schema:
         self.rest = rest
         """The schema of the fields that are not declared in `fields`, or None if such fields are not allowed."""
         self.defaults: Json = {}
-        """The default values of this map's fields. If a list item omits a key field, its key uses the default value."""
+        """The default values of this map's fields.
+
+        If the map is a list item and omits one of the fields that identify it, that field's default value is used.
+        """
         self.empty: Json = {}
         """The fields that an object has even if no field manager has set them. Used only in the top-level schema."""
 

@@ -41,9 +41,9 @@ _UNCHECKED = {"string": str, "bool": bool}
 Place: TypeAlias = "tuple[Place | list[str], str | int, str]"
 """The position of a value in an object, as a tuple of three items.
 
-The items are the `Place` of the enclosing value, the value's field name or index, and the Go type that declares the
-field. The top-level object has no enclosing value. In its tuple, the first item is instead a list that collects the
-paths of the unknown fields that were dropped.
+The three items are the `Place` of the enclosing value, the value's field name or index, and the Go type that declares
+the field. The top-level object has no enclosing value. So the `Place` of the top-level object starts with a list
+instead, which collects the paths of the unknown fields that were dropped.
 """
 
 

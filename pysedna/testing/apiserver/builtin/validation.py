@@ -192,7 +192,8 @@ def _cron_job(obj: Json, old: Json | None) -> Iterator[FieldError]:
     if spec["concurrencyPolicy"] not in (policies := ["Allow", "Forbid", "Replace"]):
         yield FieldError.unsupported("spec.concurrencyPolicy", spec["concurrencyPolicy"], policies)
     yield from _job_pod_problems(spec["jobTemplate"]["spec"]["template"]["spec"], "spec.jobTemplate.spec.template.spec")
-    # A CronJob adds 11 characters to its name to name a Job, and the result must fit in a label value (63 characters).
+    # The name of a Job that a CronJob creates is 11 characters longer than the CronJob's name. The Job's name must fit
+    # in a label value (63 characters).
     if len(name) > 52:
         yield FieldError.invalid("metadata.name", name, "must be no more than 52 characters")
 

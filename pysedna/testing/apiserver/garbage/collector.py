@@ -1,8 +1,8 @@
 """The garbage collector: deletes objects whose owners are gone, for all kinds.
 
 The module `ownership_rules` decides what to do with each object, based on the metadata in the `ObjectGraph`. The
-collector writes through the API, so webhooks see its writes. Each write has a precondition: the object must still have
-the resource version that the decision was based on.
+collector writes through the API, so webhooks see the collector's writes. Each write has a precondition: the object must
+still have the resource version that it had when the collector decided what to do with the object.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 The rules are the same as in Kubernetes. An object stays while one of its owners exists, and is deleted when all its
 owners are gone. An owner that is deleted in the foreground waits for the dependents that block its deletion. If an
-owner is deleted with the orphan policy, its dependents first lose their references to it.
+owner is deleted with the orphan policy, the references to that owner are first removed from the dependents.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """CustomResourceDefinitions: validation, defaults, status, and the kinds that they define.
 
 A CustomResourceDefinition gets the condition Established as soon as it is created. If a definition uses a feature that
-the embedded cluster lacks, such as conversion webhooks, the cluster rejects the definition. It does not silently ignore
+the embedded cluster lacks, such as conversion webhooks, the cluster rejects the definition instead of silently ignoring
 the feature.
 """
 
@@ -106,8 +106,8 @@ def kinds(crd: Json) -> list[Kind]:
 def webhook_versions(crd: Json) -> list[str]:
     """Return the API versions that a CustomResourceDefinition can serve only through a conversion webhook.
 
-    Such versions occur only in a `FakeClient`, which serves its initial definitions without validating them. Everywhere
-    else, `prepare` rejects a definition that has a conversion webhook.
+    Only a `FakeClient` can have a definition with a conversion webhook, because it serves its initial definitions
+    without validating them. Everywhere else, the function `prepare` rejects such a definition.
     """
     spec = crd["spec"]
     converted = (spec.get("conversion") or {}).get("strategy") == "Webhook"
@@ -221,8 +221,8 @@ def _value_problems(schema: Json, path: str) -> Iterator[FieldError]:
 def _structure_problems(schema: Json, path: str, *, has_old: bool = True) -> Iterator[FieldError]:
     """Check that a schema declares a type for every value that needs one, and that its defaults are valid.
 
-    `has_old` says whether an update can look up the previous value of the field that `schema` describes. It is False
-    inside a list that is not of type "map", because such a list has no keys that pair old items with new items.
+    `has_old` says whether an update can look up the previous value of the field that `schema` describes. `has_old` is
+    False inside a list that is not of type "map", because such a list has no keys that pair old items with new items.
     """
     for word in ("$ref", "uniqueItems"):
         if schema.get(word):

@@ -87,8 +87,8 @@ def server_side_apply(resource: ResourceType, old: Json | None, config: Json, wr
 def _initial_managers(resource: ResourceType, before: Any, new: Json, writer: Writer) -> Managers:
     """Return the field managers that a write starts from, before its own changes are recorded.
 
-    These are normally the field managers of the stored object (`before`), but a client can replace them by sending its
-    own `managedFields`. For built-in kinds, sending an empty list removes all field managers.
+    A write normally starts from the field managers of the stored object (`before`), but a client can replace them by
+    sending its own `managedFields`. For built-in kinds, sending an empty list removes all field managers.
     """
     given = new["metadata"].get(_FIELD)
     if given is None or writer.subresource or given == before:

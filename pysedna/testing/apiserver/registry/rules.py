@@ -27,7 +27,8 @@ UNCHECKED = FieldError.invalid(
 )
 """The error that says that the CEL rules were not evaluated.
 
-It is reported after a serious schema violation, such as a value of the wrong type, on which the rules could fail.
+This error is reported after a serious schema violation, such as a value of the wrong type, because evaluating the rules
+on such a value could fail.
 """
 
 # Matches the errors that come from limitations of our evaluator, and not from a mistake in the rule. Unlike our
@@ -78,7 +79,8 @@ class Rules:
     def problems(self, obj: Json, old: Json | None) -> Iterator[FieldError]:
         """Yield an error for each rule that an object violates.
 
-        If an update leaves a value unchanged, only the rules that use `oldSelf` check it, as in a real API server.
+        If an update leaves a value unchanged, that value is checked only by the rules that refer to the previous value
+        (`oldSelf`). A real API server does the same.
         """
         for steps, schema in self._places:
             for path, value, before in _values(obj, old, self._root, steps, ""):

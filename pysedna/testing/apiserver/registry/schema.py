@@ -203,7 +203,8 @@ def _rewrite(schema: Json) -> Json:
         if name in schema and not (name == "additionalProperties" and isinstance(schema[name], bool)):
             result[name] = _rewrite(schema[name])
     for name in JUNCTORS:
-        # The anyOf of an int-or-string field only repeats the two types that were set above, so leave it out.
+        # The anyOf of an int-or-string field only repeats that the value is an integer or a string. The rewritten
+        # schema already allows these two types, so leave the anyOf out.
         if schema.get(name) and not (schema.get(INT_OR_STRING) and name == "anyOf"):
             result[name] = [_rewrite(branch) for branch in schema[name]]
     return result

@@ -83,8 +83,8 @@ def _merge_list(schema: Schema, current: list[Any], patch: list[Any]) -> list[An
 def _reorder(schema: Schema, items: list[Any], patch: list[Any], server: list[Any]) -> list[Any]:
     """Sort the items of a merged list in the same way as the API server.
 
-    The items that the patch mentions keep their order from the patch. Any other item goes before a mentioned item only
-    if it also came before that item in the stored list, `server`.
+    The items that the patch mentions keep their order from the patch. An item that the patch does not mention is placed
+    before a mentioned item only if the two items were already in that order in the stored list, `server`.
     """
 
     def identity(item: Any) -> Any:

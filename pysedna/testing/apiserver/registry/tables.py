@@ -65,8 +65,8 @@ def _heading(text: str) -> Heading:
 def _column_value(type: str, found: Sequence[Any], now: float) -> Any:
     """Return the cell for a printer column, given the values that its JSONPath found.
 
-    The cell is the first value, or None if that value does not have the column's type. A column of type string accepts
-    any value.
+    The cell is the first value in `found`, or None if that value does not have the column's type. A column of type
+    string accepts any value.
     """
     match type, found[0] if found else None:
         case _, None:
@@ -341,7 +341,8 @@ _TABLES: dict[str, tuple[str, _Row]] = {
 def table(kind: Kind, objects: Sequence[Json], metadata: Json, *, rows_hold: str, with_headings: bool = True) -> Json:
     """Return a Table with one row per object.
 
-    :param rows_hold: how much of its object each row includes: "Metadata", "Object" (the whole object) or "None"
+    :param rows_hold: which part of an object is embedded in the object's row: "Metadata", "Object" (the whole object)
+        or "None"
     """
     now = time.time()
     rows = []

@@ -148,8 +148,9 @@ class Store:
 
         Without a resource version, or with "0", the watch starts with an ADDED event for each current object.
 
-        If the history of `resource_version` was compacted, `ExpiredError` is raised by the first `Watch.poll` and not
-        by this method. A real API server, too, reports that error only after it has sent its 200 response.
+        If the history of `resource_version` was compacted, this method still succeeds, and the first call of
+        `Watch.poll` raises `ExpiredError`. A real API server, too, reports an expired resource version only after the
+        server has sent its 200 response.
         """
         table = self._table(resource)
         selection = Selection.parse(resource, namespace, label_selector, field_selector)

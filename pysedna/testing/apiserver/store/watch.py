@@ -54,8 +54,9 @@ class Watch:
         if self._initial or self._end_bookmark:
             return self._poll_initial(limit)
         current, compacted = self._bounds()
-        # On the first poll, the watch expires if its version is older than the last compaction. On later polls, it
-        # expires only if it has missed events of the watched resource because compaction removed them.
+        # On the first poll, the watch expires if its resource version is older than the last compaction. On later
+        # polls, the watch expires only if compaction has removed events of the watched resource that the watch has not
+        # read yet.
         if self.version < (self._table.forgotten if self._begun else compacted):
             raise too_old(self.version, compacted)
         self._begun = True

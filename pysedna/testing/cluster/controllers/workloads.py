@@ -78,8 +78,8 @@ class Workloads:
             try:
                 workloads.send(context.client, move)
             except (AlreadyExistsError, ConflictError, NotFoundError) as error:
-                # Either the cache is stale, or another object has the same name. In both cases, a watch event will
-                # trigger another reconcile when the situation changes.
+                # Either the cache is stale, or the name of the object to create is taken by another object. In both
+                # cases, a watch event will trigger another reconcile when the situation changes.
                 context.log.debug("%s %s waits for an event: %s", kind.kind, key, error)
                 return
             except ApiError as error:

@@ -14,7 +14,11 @@ _WATCH_SECONDS = 1800.0
 
 
 class Handlers:
-    """Handles the HTTP requests for the objects in `backend`. `bookmark_interval` and `stall` are in seconds."""
+    """Handles the HTTP requests for the objects that the registry `backend` stores.
+
+    :param bookmark_interval: the number of seconds between the BOOKMARK events of a watch.
+    :param stall: the number of seconds after which a client that has stopped reading its watch is disconnected.
+    """
 
     def __init__(
         self,

@@ -69,8 +69,8 @@ async def stream_log(
             left = None if left is None else left - len(text)
             if not options.follow or left == 0:
                 break
-            # First check whether the container has ended, and only then read the log. If the container has ended, the
-            # read is then certain to include its last lines.
+            # First check whether the container has ended, and only then read the log. In this order, no output is
+            # missed: if the check finds that the container has ended, the log already has the container's last lines.
             over = _is_over(has_ended)
             lines = tail.read()
             if over and not lines:

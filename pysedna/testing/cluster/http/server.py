@@ -170,8 +170,8 @@ class ApiServer:
         so a server on a loopback address also rejects requests whose Host header is not a loopback address.
         """
         host = request.url.host or ""
-        # The official Python client uses websocket-client, which sends the server's own URL as the Origin. Allowing
-        # this is safe, because no web page has that origin.
+        # The official Python client uses websocket-client, which sends the API server's own URL in the Origin header.
+        # Allowing that origin is safe, because the API server serves no web pages.
         own = f"{request.scheme}://{request.host}" if is_loopback(host) and "Upgrade" in request.headers else None
         if request.headers.get("Origin", own) != own:
             raise ForbiddenError("requests with an Origin header are rejected, because they come from web pages")

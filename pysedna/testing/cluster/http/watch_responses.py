@@ -1,7 +1,8 @@
 """Streams watch responses. Each watch has its own task, which reads new events from the store's history.
 
 A write to a resource wakes the watches of that resource. A watch has no queue, only a position in the shared, bounded
-history. If a client stops reading, only the task of its watch blocks. The client is disconnected after `stall` seconds.
+history. If a client stops reading, only the task of that client's watch blocks. Such a client is disconnected after the
+number of seconds given by the `stall` option.
 """
 
 import asyncio
@@ -29,8 +30,8 @@ class Wakeup:
     async def wait(self, until: float) -> None:
         """Wait until the watch is woken, or until the event loop's clock reaches `until`.
 
-        If consecutive calls pass the same `until`, they share one timer. Creating a timer for each call would take more
-        time than waking the watch does.
+        If consecutive calls pass the same `until`, the calls share one timer. A new timer for each call would be
+        wasteful, because creating a timer is slower than waking the watch.
         """
         if self._alarm is None or self._alarm.when() != until:
             self.cancel_alarm()

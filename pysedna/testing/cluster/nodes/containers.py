@@ -3,9 +3,9 @@
 `advance` takes a container's status and the current time. It returns the status that the container should have now, and
 the time at which to call `advance` again.
 
-The times in a status are only precise to the second. Between two calls, the caller therefore keeps a `Timestamps`
-mapping, which holds the exact times and the number of consecutive crashes. After a restart of the node, this mapping is
-empty, and the values are taken from the status instead.
+The times in a status are only precise to the second. Between two calls of `advance`, the caller therefore keeps a
+`Timestamps` mapping, which holds the exact times and the number of consecutive crashes. After a restart of the node,
+this mapping is empty, and the times and the crash count are taken from the container's status instead.
 """
 
 from __future__ import annotations
@@ -145,8 +145,8 @@ def _after_exit(
     if delay > 0:
         message = f"back-off {delay:g}s restarting failed container={status['name']}"
         waiting = {**past, "state": {"waiting": {"reason": "CrashLoopBackOff", "message": message}}}
-        # A kubelet only reports CrashLoopBackOff at its next sync of the pod. To imitate this, leave the container in
-        # the terminated state for the first half of the delay.
+        # A kubelet only reports CrashLoopBackOff at its next sync of the pod. To imitate a kubelet, leave the container
+        # in the terminated state for the first half of the back-off delay.
         return _when(timestamps[status["name"]] + delay / 2, now, lambda at: waiting)
     due = timestamps[status["name"]] + plan.start_seconds
     return _when(due, now, lambda at: _run(past, at, timestamps, uid, restarts=1))

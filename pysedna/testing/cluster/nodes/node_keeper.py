@@ -134,7 +134,8 @@ def node_status(node: OwnNode, conditions: Sequence[Mapping[str, Any]], now: str
 def register_nodes(manager: Manager, nodes: Sequence[OwnNode], *, heartbeat_seconds: float) -> None:
     """Set up the components that all nodes share on `manager`. Call this function once, with all nodes.
 
-    The components are the heartbeat sender, the scheduler, and the controller for pods whose node does not exist.
+    The shared components are the heartbeat sender, the scheduler, and the controller that handles pods whose node does
+    not exist.
     """
     manager.add(NodeKeeper(manager.client, nodes, heartbeat_seconds))
     setup_scheduler(manager, [(node.name, node.labels) for node in nodes])

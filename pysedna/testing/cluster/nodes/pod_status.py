@@ -69,8 +69,8 @@ def sidecars_of(spec: Mapping[str, Any]) -> set[str]:
 def advance_in_order(status: Json, spec: Mapping[str, Any], advance: Advance) -> Json:
     """Update the status of each container by calling `advance`, starting with the init containers.
 
-    Each init container must succeed before `advance` is called for the next container. A sidecar, which is an init
-    container with the restart policy `Always`, only has to start.
+    The function `advance` is only called for a container once all init containers before it have succeeded. A sidecar,
+    which is an init container with the restart policy `Always`, does not have to succeed, but only has to start.
     """
     policy = spec.get("restartPolicy", "Always")
     changed: Json = {**status}

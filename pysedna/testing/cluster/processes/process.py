@@ -51,7 +51,7 @@ class Process:
     def stop(self, grace: float) -> None:
         """Send SIGTERM now and SIGKILL after `grace` seconds, without waiting.
 
-        Calling this method again has no effect unless the new grace period is shorter.
+        A later call of this method has no effect unless it passes a shorter grace period than the earlier call did.
         """
         with self._lock:
             if grace >= self._grace:

@@ -107,9 +107,9 @@ class Relay:
             if slots.locked():
                 writer.transport.abort()
                 return
-            # Keep a strong reference to this task, because the event loop only holds weak references. Once the client
-            # has stopped sending, nothing else refers to the task. Python's garbage collector could then destroy the
-            # task, and so close the connection before the pod has answered.
+            # Keep a strong reference to the task that forwards this connection, because the event loop only holds weak
+            # references. Once the client has stopped sending, nothing else refers to the task. Python's garbage
+            # collector could then destroy the task, and so close the connection before the pod has answered.
             if task := asyncio.current_task():
                 self._connections.add(task)
                 task.add_done_callback(self._connections.discard)

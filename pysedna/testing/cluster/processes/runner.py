@@ -166,7 +166,8 @@ class ProcessRunner:
 
     def _remove_old_files(self) -> None:
         """Delete the directories of pods that no longer exist."""
-        # List the directories before the pods, so that a pod that is created in between does not lose its directory.
+        # List the pod directories first and the Pod objects second. In the opposite order, a pod that is created
+        # between the two listings would seem not to exist, and its directory would be deleted.
         directories = [*self._layout.pods.glob("*")]
         present = {pod.uid for pod in self._pods.list()}
         for directory in directories:

@@ -69,7 +69,7 @@ class StatefulSetRules(KindRules):
     def __init__(self, client: ChildClient) -> None:
         super().__init__(client)
         self._memory, self._dry_run = client.memory, client.owner.attempt.dry_run
-        # A dry run keeps here the new StatefulSets that would replace the old StatefulSets.
+        # In a dry run, the following attribute holds the new StatefulSets that would replace the old StatefulSets.
         self._previewed: dict[ChildId, Json] = {}
 
     @staticmethod
@@ -154,11 +154,12 @@ class StatefulSetRules(KindRules):
     def before_creation(self, child: Desired, creation: Write) -> Write:
         """Return the write that creates the StatefulSet, with enough replicas for the pods that it will adopt.
 
-        During a replacement, we create the StatefulSet that `before_deletion` has saved, instead of the manifest.
+        During a replacement, we create the StatefulSet that `before_deletion` has saved in a ControllerRevision, and do
+        not use the current manifest.
 
-        The reconcile function had no stored StatefulSet to read, so values in its manifest, such as the replicas, may
-        be guesses. The next reconcile applies the manifest again, and scales the StatefulSet down if the function still
-        asks for fewer replicas.
+        While the StatefulSet did not exist, the reconcile function could not read it. So values in the function's
+        manifest, such as the replicas, may be guesses. The next reconcile applies the manifest again, and scales the
+        StatefulSet down if the function still asks for fewer replicas.
         """
         claims.check_sizes(child)
         if child.id in self._previewed:
@@ -182,8 +183,9 @@ class StatefulSetRules(KindRules):
             namespace=child.id.key.namespace, label_selector=_POD_OF_ANY_SET, metadata_only=True
         )
         adopted = pods.replicas_to_adopt(name, spec, candidates)
-        # If the user has changed ordinals.start, raising the replicas would add pods that are in neither the old nor
-        # the new range of ordinals.
+        # Raise spec.replicas so that the StatefulSet keeps all existing pods, unless the user has changed
+        # ordinals.start. After such a change, more replicas would add pods that are in neither the old nor the new
+        # range of ordinals.
         if not has_moved and adopted > spec.get("replicas", 1):
             body = body | {"spec": spec | {"replicas": adopted}}
         if self._dry_run:  # a dry run shows the StatefulSet as it will be after the next reconcile
@@ -241,7 +243,7 @@ class StatefulSetRules(KindRules):
             raise Postponed(f"it has to be replaced, but {obstacle}")
 
     def _correct_status(self, stored: Object) -> None:
-        """Make the StatefulSet controller rewrite the status, if that status belongs to the replaced StatefulSet."""
+        """Make the StatefulSet controller rewrite the status of `stored`, if it describes the replaced StatefulSet."""
         if succession.has_status_of_predecessor(stored) and not self._dry_run:
             patch = {"metadata": plan.preconditions(stored), "status": {"observedGeneration": None}}
             with suppress(ConflictError, NotFoundError):  # the StatefulSet has changed, so another reconcile follows
@@ -348,7 +350,8 @@ class StatefulSetRules(KindRules):
             claims.check_not_shrunk(self._owner.latest, desired, in_use)
         for template, stored_template, is_in_use, claim in found:
             if not is_in_use:
-                # No replica uses this claim, and only its name suggests that it is ours. Resize it once it is in use.
+                # No replica uses this claim, and only its name suggests that it belongs to our StatefulSet. So do not
+                # resize the claim until a replica uses it.
                 continue
             if claim is None or claim.deletion_timestamp is not None:
                 is_done &= claims.size(template) <= claims.size(stored_template)
@@ -459,8 +462,9 @@ class StatefulSetRules(KindRules):
 
 def _state(child: Desired, stored: Object) -> str:
     """Return a value that changes whenever the pods and claims have to be checked again."""
-    # If the stored template has an outdated size, each new claim starts at that size and has to be enlarged. A claim
-    # may be recreated without any change to the spec. We can still notice that, because the restart of the claim's pod
-    # changes the StatefulSet's status, and thus its resourceVersion. So include the resourceVersion in that case.
+    # If the StatefulSet's stored claim template has an outdated size, each new claim starts at that size and has to be
+    # enlarged. A claim may be recreated without any change to the StatefulSet's spec. But the claim's pod then
+    # restarts, which changes the StatefulSet's status and thus its resourceVersion. So if a stored size is outdated,
+    # include the StatefulSet's resourceVersion in the result.
     is_outdated = claims.with_stored_sizes(child, stored) is not child
     return f"{stored.uid} {stored.generation} {child.digest} {stored.resource_version if is_outdated else ''}"

@@ -31,7 +31,7 @@ def templates(spec: JsonView) -> dict[str, Json]:
 
 
 def normalize_sizes(manifest: Json) -> None:
-    """Convert each size to the form that the server stores, so that 1.5Gi and 1536Mi have the same digest."""
+    """Convert each volume size to the form that the server stores, so that 1.5Gi and 1536Mi give the same digest."""
     for template in templates(manifest.get("spec", {})).values():
         if (count := math.ceil(size(template))) > 0:
             base, suffixes = (1024, "Ki Mi Gi Ti Pi Ei") if storage(template).endswith("i") else (1000, "k M G T P E")
@@ -75,9 +75,10 @@ def with_stored_sizes(child: Desired, stored: Object) -> Desired:
 def check_not_shrunk(owner: Owner, template: JsonView, claims: Sequence[Object]) -> None:
     """Raise TemporaryError if the manifest tries to shrink claims that we have enlarged.
 
-    The error is raised only if we have enlarged all `claims` beyond the size of `template`, for an earlier manifest of
-    `owner`. A claim that is larger for any other reason causes no error. There is also no error while the actual
-    capacity of some claim is below the size of `template`, so the user can lower a request that is not yet fulfilled.
+    `template` is a claim template of the current manifest. The error is raised only if an earlier manifest of `owner`
+    made us enlarge all `claims` to more than the size in `template`. A claim that is larger for any other reason causes
+    no error. There is also no error while the actual capacity of some claim is below the size in `template`. This lets
+    the user lower a requested size that the storage has not provided yet.
     """
     if claims and all(
         _requested(owner, each) > size(template) and not _lacks_capacity(each, template) for each in claims
@@ -98,7 +99,7 @@ def resize(owner: Owner, template: JsonView, claim: Object) -> Write | None:
 
     :raises TemporaryError: the claim needs a resize, but has the annotation pysedna.io/paused
     """
-    # As long as a resize has not succeeded, Kubernetes accepts a smaller request.
+    # Kubernetes lets us lower the requested size of a claim as long as the claim's pending resize has not succeeded.
     takes_back = _requested(owner, claim) > size(template) and _lacks_capacity(claim, template)
     if size(claim) >= size(template) and not takes_back:
         return None

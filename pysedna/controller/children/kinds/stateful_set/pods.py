@@ -47,9 +47,10 @@ def replacement(stored: Object, manifest: Json) -> Replacement:
 def misfit(pod: Json, spec: Json) -> str:
     """Return why a new StatefulSet with this spec cannot use a pod of the old StatefulSet, or "" if it can.
 
-    The StatefulSet controller cannot repair any of the three possible mismatches. With a changed selector, it does not
-    adopt the pod, and fails to create another pod of the same name. With a changed serviceName, it leaves the pod under
-    its old DNS name. With a new claim template, it fails to add the volume to the pod.
+    A pod can be incompatible in three ways, none of which the StatefulSet controller can repair. If the selector has
+    changed, the controller does not adopt the pod, and fails to create another pod of the same name. If serviceName has
+    changed, the controller leaves the pod under its old DNS name. If a claim template is new, the controller fails to
+    add the volume to the pod.
     """
     if not LabelSelector.from_dict(spec.get("selector") or {}).matches(pod["metadata"].get("labels") or {}):
         return "the selector has changed"
@@ -93,14 +94,14 @@ def hold_misfit(owner: Owner, name: str, spec: Json, pod: Object) -> Write | Non
     """Return the write that holds an ownerless pod, if the new StatefulSet cannot use the pod.
 
     The StatefulSet would adopt such a pod, but could not repair it. So we hold the pod, which means that we label it
-    and tie it to `owner`. `let_go` can then delete the pod later.
+    and tie it to `owner`. The function `let_go` can then delete the pod later.
     """
     is_due = _is_adoptable(name, pod) and tracking.HELD_FOR not in pod.labels and misfit(pod.to_dict(), spec)
     return _hold(owner, name, pod) if is_due else None
 
 
 def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
-    """Return the write that ends our hold on a pod, once the new StatefulSet with this `spec` exists.
+    """Return the write that cleans up a pod of a replaced StatefulSet, once the new StatefulSet with `spec` exists.
 
     A pod that is incompatible with `spec` is deleted. A pod that the StatefulSet has adopted loses the label and the
     owner reference that `hold` added.

@@ -46,12 +46,13 @@ REVISION = GroupVersionKind("apps/v1", "ControllerRevision")
 NOT_OBSERVED = "its controller has not seen its latest spec yet"
 
 _POLICY = "persistentVolumeClaimRetentionPolicy"
-# The field manager for our changes to the retention policy. It differs from the reconciler's field manager so that
-# these changes count as drift. If the user reverts the change that required the replacement, the normal repair of drift
-# then restores the manifest's policy.
+# The field manager with which we change a StatefulSet's retention policy before a replacement. It differs from the
+# reconciler's field manager, so the reconciler treats the changed policy as drift. If the user reverts the manifest so
+# that no replacement is needed, the reconciler repairs that drift, and thereby restores the manifest's policy.
 _MANAGER = "pysedna-replacement"
 _NAME = re.compile(r"[a-z0-9][a-z0-9.-]*")
-# The value of the digest annotation while we still manage fields of a new StatefulSet that its manifest lacks.
+# A special value of the annotation that normally holds the manifest's digest. It means that we have created the
+# StatefulSet with fields that its manifest lacks, and are still the field manager of those fields.
 _INHERITING = "inheriting"
 
 
@@ -117,8 +118,8 @@ def has_status_of_predecessor(stored: Object) -> bool:
 def retain_claims(manager: str, stored: Object) -> Write | None:
     """Return the write that changes ``whenDeleted: Delete`` to Retain, or None if `stored` does not have that policy.
 
-    If a client other than `manager` has set the policy, applying our manifest will not restore it later. In that case,
-    the write also saves the policy in an annotation.
+    If a client other than `manager` has set the policy Delete, applying our manifest will not restore that policy
+    later. In that case, the returned write also saves the policy in an annotation of the StatefulSet.
     """
     if stored["spec"].get(_POLICY, {}).get("whenDeleted") != "Delete":
         return None
@@ -172,8 +173,8 @@ def choices(owner: Owner, body: Json, saved: Saved) -> list[Json]:
     """Return the bodies from which a StatefulSet can be created again during a replacement, the best choice first.
 
     The best choice is normally the new StatefulSet that we saved before the deletion (`Saved.successor`). `body` is the
-    manifest of this reconcile. It may contain guesses, because the reconcile function had no StatefulSet to read, so it
-    is the last choice. Normally the manifest is applied only after the creation.
+    manifest of this reconcile. That manifest may contain guesses, because the reconcile function had no StatefulSet to
+    read, so `body` is the last choice. Normally the manifest is applied only after the StatefulSet has been created.
 
     However, the user may have changed the manifest since the deletion. The saved successor is then outdated, and could
     restart pods or delete claims. In that case, the best choice is to restore the old StatefulSet.
@@ -190,8 +191,8 @@ def retaining_claims(body: Json, desired_spec: Json) -> Json:
 
     If the owner is deleted with ``--cascade=orphan`` just before we create the StatefulSet, the garbage collector
     deletes the new StatefulSet. With the policy Delete, that would delete the existing claims too. So we create the
-    StatefulSet with Retain. Before we send the next write (`disown`), we check that the owner still exists. The policy
-    Delete is then restored, in the same way as after `retain_claims`.
+    StatefulSet with Retain. Before we send the next write to the StatefulSet (see the function `disown`), we check that
+    the owner still exists. The policy Delete is then restored, as it is after a write of the function `retain_claims`.
     """
     if (policy := body["spec"].get(_POLICY, {})).get("whenDeleted") != "Delete":
         return body
@@ -216,7 +217,8 @@ def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
     spec, desired = dict(result.get("spec", {})), body.get("spec", {})
     if tracking.WHEN_DELETED in predecessor["metadata"].get("annotations", {}):
         spec[_POLICY] = spec.get(_POLICY, {}) | {"whenDeleted": _when_deleted(desired, predecessor)}
-    # The copy of the old StatefulSet includes a default rollingUpdate. The server would reject it with OnDelete.
+    # The fields copied from the old StatefulSet include the default value of rollingUpdate. If the new update strategy
+    # is OnDelete, the server would reject that field.
     if desired.get("updateStrategy", {}).get("type") == "OnDelete":
         spec["updateStrategy"] = desired["updateStrategy"]
     return result | {"spec": spec | {"replicas": desired.get("replicas", predecessor["spec"]["replicas"])}}
@@ -225,14 +227,14 @@ def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
 def inheriting(creation: Write, body: Json) -> Write:
     """Return the write that creates a StatefulSet from `body`, which has fields that the manifest lacks.
 
-    Afterwards, the caller has to send the write that `disown` returns, to give up our ownership of those fields.
+    Afterwards, the caller has to give up our ownership of those fields. The function `disown` returns the write for it.
     """
     annotations = body["metadata"]["annotations"] | {tracking.DIGEST: _INHERITING}
     return replace(creation, body=body | {"metadata": body["metadata"] | {"annotations": annotations}}, last=False)
 
 
 def is_inheriting(stored: Object) -> bool:
-    """Return whether the write of `inheriting` created `stored`, and the write of `disown` has not been sent yet."""
+    """Return whether we created `stored` with fields that its manifest lacks, and still manage those fields."""
     return bool(stored.annotations.get(tracking.DIGEST) == _INHERITING)
 
 
@@ -241,9 +243,9 @@ def disown(owner: Owner, child: Desired, stored: Object, saved: Saved | None) ->
 
     If we kept managing these fields, our next apply would remove them.
 
-    The write also clears the digest annotation, so that the *next* reconcile applies its manifest. The current
-    reconcile must not apply the manifest, because the reconcile function has not seen the StatefulSet and may have
-    guessed the replicas.
+    The write also clears the annotation with the manifest's digest, so that the *next* reconcile applies its manifest.
+    The current reconcile must not apply the manifest, because the reconcile function has not seen the StatefulSet and
+    may have guessed the replicas.
     """
     manifest, present, entries = plan.body_of(owner, child, stored), stored.to_dict(), None
     if saved is not None and _parts(present) == _parts(saved.successor):

@@ -86,8 +86,8 @@ def condition_problems(conditions: list[Json], path: str) -> Iterator[FieldError
 def conditions_match(conditions: list[Json], request: Json) -> bool:
     """Return whether none of the match conditions evaluates to false for the request in an AdmissionReview.
 
-    A false condition takes precedence over errors. Otherwise, ValueError is raised if a condition cannot be evaluated,
-    for example because it reads a missing field.
+    If any condition is false, the result is False, even if other conditions cannot be evaluated. If no condition is
+    false and a condition cannot be evaluated, for example because it reads a missing field, ValueError is raised.
     """
     # Leave out the empty fields of the request, as Kubernetes does. For example, `request.subResource` is absent in a
     # request without a subresource, and an expression must test for that field with `has`.

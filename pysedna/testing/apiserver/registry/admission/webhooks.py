@@ -52,8 +52,8 @@ class Review:
     async def mutate(self, new: Json, old: Json | None, complete: Complete) -> Json:
         """Return the object with the patches of the mutating webhooks applied.
 
-        `complete` is called after each patch, to check the patched object and add its defaults. If a webhook changes
-        the object, the earlier webhooks that have the reinvocation policy IfNeeded are called once more.
+        The function `complete` is called after each patch, to check the patched object and add its defaults. If a
+        webhook changes the object, the earlier webhooks with the reinvocation policy IfNeeded are called once more.
         """
         again: set[str] = set()
         asked: set[str] = set()

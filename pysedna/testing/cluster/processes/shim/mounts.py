@@ -36,8 +36,8 @@ def enter_private_mounts(root: str, mounts: Sequence[tuple[str, str, bool]]) -> 
     _mirror("/", root, mirrored)
     found = sorted((os.path.realpath(target), source, read_only) for source, target, read_only in mounts)
     targets = [target for target, _, _ in found]
-    # Create all mount points before mounting any volume. `_place` unmounts and rebuilds parent directories, which would
-    # remove a volume that was already mounted below them.
+    # Create all mount points before mounting any volume. To create a mount point, the function `_place` unmounts and
+    # rebuilds its parent directories, which would remove any volume that was already mounted below those directories.
     for target, source, _ in found:
         if not any(target.startswith(f"{other}/") for other in targets):
             _place(root, target, mirrored, directory=os.path.isdir(source))
