@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from informers import ForbiddenError, KindNotFoundError, Object, Timeout
-from pysedna.controller import Manager, Result, owner_reference, readiness, rfc3339
+from informers import ForbiddenError, Object, Timeout
+from pysedna.controller import Manager, Result, owner_reference, rfc3339
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import (
     APP,
@@ -226,10 +226,8 @@ def test_the_causes_are_found_on_a_real_control_plane(
         monkeypatch.setattr(f"pysedna.controller.children.causes.{name}", 0.2)
     client, kind = control_plane.client, new_kind()
     namespace = client.resource("v1", "Namespace").create({"metadata": {"generateName": "causes-"}}).name
-    crds = client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
-    crd = crds.create(definition(kind))
-    crds.wait_until(crd.key, lambda found: found is not None and readiness(found).ready, timeout=60)
-    eventually(lambda: client.resource(kind).info(), retry_on=(KindNotFoundError,))  # discovery follows the CRD
+    crd = definition(kind)
+    control_plane.install_crds([crd])
     app, children = App(client, namespace, kind), [workload()]
     manager = Manager(client, name="causes", http=None, namespaces=[namespace])
     manager.reconciler(kind, naming(children), owns=[DEPLOYMENT, JOB])
@@ -249,5 +247,5 @@ def test_the_causes_are_found_on_a_real_control_plane(
     eventually(lambda: has_message("cause: a pod cannot be created: no PriorityClass with name gone was found"))
     running.request_stop()
     running.wait()
-    crds.delete(crd.key)
+    client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition").delete(crd["metadata"]["name"])
     client.resource("v1", "Namespace").delete(namespace)
