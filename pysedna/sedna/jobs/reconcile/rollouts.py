@@ -115,7 +115,8 @@ def _hold_reason(steps: Sequence[_Step]) -> Problem | None:
     waits = [step.wait for step in steps if step.wait is not None]
     # Put failed downloads before running downloads, because `combine` merges the problems into a single problem that
     # has the reason of the first problem in the list.
-    problem = combine(sorted(waits, key=lambda wait: wait.reason == DOWNLOADING))
+    waits.sort(key=lambda wait: wait.reason == DOWNLOADING)
+    problem = combine(waits)
     if problem is None:
         return None
     verb = "is being downloaded" if problem.reason == DOWNLOADING else "cannot be downloaded"
