@@ -152,8 +152,9 @@ class ApiError(RequestError):
     the details of that body as plain data. `retry_after` is the number of seconds that the server asks the client to
     wait (taken from the body, or else from the Retry-After header), or None.
 
-    When the server rejects an expired continue token, it sends a new token, which is stored in `continue_token`. The
-    new token continues the list, but the remaining pages are not consistent with the earlier pages.
+    If a page of a list is requested with an expired continue token, the server's error includes a new token, which is
+    stored in `continue_token`. The new token fetches the remaining pages. However, those pages show a later state of
+    the cluster than the pages that were already fetched.
     """
 
     default_status: ClassVar[int] = 500
@@ -183,8 +184,8 @@ class ApiError(RequestError):
 
     @property
     def retriable(self) -> bool:
-        # If an object is too large for etcd, the error has code 500 and contains one of the two phrases below. A retry
-        # would fail too.
+        # A 5xx error is normally retriable. The exception is the 500 error for an object that is too large for etcd,
+        # because the object would be too large on every attempt. The two phrases below identify that error.
         too_large = "request is too large" in self.message or "larger than max" in self.message
         return self.status == 429 or (self.status >= 500 and not too_large)
 

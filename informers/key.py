@@ -81,8 +81,8 @@ def as_key(key: Any) -> ObjectKey:
 
     Raises TypeError if the value is not a `KeyLike`, and ValueError if it is a malformed string.
     """
-    # An ObjectKey that was built from a model's metadata may have None as its namespace. Do not return such a key
-    # unchanged, because the code further down must replace None by "".
+    # An `ObjectKey` can be returned as it is, unless its namespace is None. That happens if the key was built from a
+    # model's metadata. Such a key falls through to the `Sequence` case below, which replaces None by "".
     if type(key) is ObjectKey and key.namespace is not None:
         return key
     if isinstance(key, str):

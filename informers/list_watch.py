@@ -104,9 +104,10 @@ class WatchListSupport:
 class Outage:
     """Coordinates the reconnection attempts to a server that refuses connections.
 
-    All reflectors that use the same server share one instance. There is no exponential backoff, because a refused
-    connection costs almost nothing, and frequent attempts notice quickly when the server is back. Instead, one
-    reflector tries about once a second, and the other reflectors reconnect after that reflector has succeeded.
+    All reflectors that use the same server share one instance. While the server refuses connections, only one of these
+    reflectors tries to connect, about once a second. When an attempt succeeds, the other reflectors reconnect too.
+    There is no exponential backoff, because a refused connection costs almost nothing, and frequent attempts notice
+    quickly when the server is back.
 
     The methods may be called from any thread. At worst, a race causes one extra attempt.
     """
@@ -150,8 +151,8 @@ class ListWatch(Protocol):
     outage: Outage | None = None
     """Tracks whether the server refuses connections.
 
-    If several sources share the same `outage` and `watch_list_support` objects, each of their reflectors benefits from
-    what the others have learned about the server.
+    Sources for the same server can share one `Outage` object. When one of their reflectors finds that the server is
+    down or back, the other reflectors know it too. `watch_list_support` can be shared in the same way.
     """
     compress: Compress | None = None
     """The function that informers call to compress the objects they receive. If None, the cache is not compressed."""

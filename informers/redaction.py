@@ -1,9 +1,10 @@
 """Keeps secrets out of errors, logs, events and conditions. No I/O.
 
-Credentials in URLs, tokens and private keys have a recognizable form, so `redact` finds them in any text. The data of a
-Secret cannot be recognized: a webhook may quote the data in any encoding, and a client that deletes a Secret has never
-seen its data. So `redact_secret_message` uses an allowlist instead, and keeps only phrases that are known to be
-harmless.
+Credentials in URLs, tokens and private keys have a recognizable form, so `redact` finds them in any text.
+
+The values of a Secret have no recognizable form. Searching for the known values does not work either: a webhook may
+quote them in any encoding, and a client that only deletes a Secret has never seen them. So for a message about a
+Secret, `redact_secret_message` removes all text except the standard phrases of the API server, which contain no values.
 
 The text may come from an attacker, so every pattern must match in linear time.
 """
@@ -34,7 +35,8 @@ _URL = re.compile(
     re.IGNORECASE | re.VERBOSE,
 )
 _END_OF_USERINFO = re.compile(r".*@(?!sha\d+:)", re.DOTALL)  # in an image reference, @ precedes the digest
-# The "?timeout=10s" that the API server appends to the URL of a webhook is harmless, so this pattern does not match it.
+# This pattern matches the query or fragment of a URL, which is redacted. The exception is a query like "?timeout=10s",
+# which the API server appends to the URL of a webhook and which contains no secret.
 _QUERY = re.compile(r"([?#])(?!timeout=\d+s\Z).+", re.DOTALL)
 _TOKENS = (  # in each pattern, the first group is kept and the rest of the match is redacted
     re.compile(r"(?i)([?&;][\w-]{0,30}(?:sig|signature|token|key|secret|password|credential)=)[^\s\"'&\\]+"),
@@ -86,9 +88,10 @@ _HARMLESS_PHRASES = (
     r"^Expected `[\w |]+`(?:, got `\w+`)?|^Object missing required field `[\w.-]+`|at `\$[\w.\[\]-]*`$",
 )
 _HARMLESS = re.compile(f"({'|'.join(_HARMLESS_PHRASES)})")
-# This pattern matches a 403 message from an authorizer or a built-in admission plugin. Both messages are safe to show:
-# an authorizer never sees the object, and the built-in plugins never quote its data. The pattern excludes messages from
-# webhooks, which begin differently. It also excludes messages from admission policies, which contain "denied request".
+# This pattern matches the 403 messages that can be shown without redaction, which come from two sources. An authorizer
+# never sees the Secret, and a built-in admission plugin never quotes the Secret's data. A webhook or an admission
+# policy might quote the data, so their messages must not match. A webhook's message begins with different words, and a
+# policy's message is recognized by the words "denied request".
 _FORBIDDEN_BY_SERVER = re.compile(rf'[a-z0-9.]{{1,253}}(?: "{_NAME}")? is forbidden: (?!.*denied request)', re.DOTALL)
 _SEPARATORS = re.compile(r"[\s:,.\[\]-]{0,4}")
 

@@ -1,9 +1,12 @@
 """Reads and writes YAML as kubectl does.
 
-Kubernetes converts YAML to JSON with `sigs.k8s.io/yaml`, and no Python library implements the same dialect. In that
-dialect, `y` and `off` are booleans and `0644` is octal, as in YAML 1.1, but `24:00`, dates and `=` are strings. The Go
-parser is a port of libyaml, so this module uses libyaml to parse the syntax and resolves the types of the values
-itself. Errors never quote a value, because the input may be a kubeconfig or a Secret.
+Kubernetes converts YAML to JSON with the Go package `sigs.k8s.io/yaml`, and no Python library implements the same
+dialect. In that dialect, `y` and `off` are booleans and `0644` is octal, as in YAML 1.1. Unlike in YAML 1.1, `24:00`,
+dates and `=` are strings.
+
+This module parses the syntax with the C library libyaml, from which the Go parser was ported. The module's own code
+then decides whether each value is a string, a number, a boolean or null. Errors never quote a value, because the input
+may be a kubeconfig or a Secret.
 """
 
 from __future__ import annotations

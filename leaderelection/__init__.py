@@ -1,8 +1,9 @@
 """Leader election for processes that share a Kubernetes Lease.
 
 `LeaderElector` runs a function, called the worker, while its process is the leader. `Config` holds the durations of the
-election, and computes the safety margins that follow from them. `LeaseLock` stores the election record in the same
-format as client-go. The rules of the election are in `leaderelection.core`, which does no I/O and starts no threads.
+election, and computes how much time they leave between one leader and the next. `LeaseLock` stores the identity of the
+leader in a Lease, in the same format as client-go. The rules of the election are in `leaderelection.core`, which does
+no I/O and starts no threads.
 With a `ShardElector`, all replicas work at the same time, each on its own share of the object keys ("namespace/name").
 
 .. code-block:: python

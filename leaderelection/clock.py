@@ -1,8 +1,11 @@
 """`BootClock`: a clock that keeps running while the machine is suspended.
 
-With this clock, a leader whose lease expired during a suspension notices the expiry when the machine resumes. However,
-the timeout of a blocking wait does not advance during a suspension, so a long wait would end too late. Callers must
-therefore wait in short steps of at most `WAKE_INTERVAL`, and read the clock after each step.
+A leader's lease can expire while its machine is suspended. With this clock, the leader notices the expiry when the
+machine resumes.
+
+The timeout of a blocking call, such as `threading.Event.wait`, does not count the time of a suspension. A leader that
+is in one long wait would therefore wake up after its deadline. To avoid that, callers must wait for at most
+`WAKE_INTERVAL` seconds at a time, and read this clock after each wait.
 """
 
 from __future__ import annotations

@@ -9,9 +9,11 @@ change of the Lease. So the terms of two leaders (the periods in which they lead
 
 If the margin is negative, two terms overlap by at most -margin seconds. `stall` is the longest pause of the process
 around its deadline, caused for example by garbage collection, a paused VM or CPU starvation. `exit_time` is how long
-the worker (the function that runs while the process leads) can still have effects after it was asked to stop. In
-general, `stall` has no upper bound. So a former leader might act after a pause, however large the margin is. Only
-fencing prevents that: the resource that the leaders write to must reject the writes of former leaders.
+the worker (the function that runs while the process leads) can still have effects after it was asked to stop.
+
+In general, a process can be paused for any length of time. So however large the margin is, a leader might wake up from
+a pause and act after another process has taken over. The only protection is fencing, which means that the system that
+the leaders write to rejects the writes of former leaders.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """The rules of leader election as a pure state machine: what to write to the lock, and whether this process leads.
 
-A *term* is the period during which one process leads. An *attempt* to acquire or renew the lock consists of a few
-requests. The caller sends the requests, and reports the results to the state machine (the *core*):
+The *record* is the data that the lock stores, such as the holder's identity and the renew time. A *term* is the period
+during which one process leads. An *attempt* to acquire or renew the lock consists of a few requests. The caller sends
+the requests, and reports the results to the state machine (`core` in this example):
 
     core.campaign()                            become a candidate; call this again after each term
     write = core.begin(now, wall)              returns a renewal to send at once, or None if a read must come first
@@ -13,18 +14,19 @@ These rules make the election safe:
 
 - A leader's term ends at a deadline. The deadline counts from the time at which the leader *sent* its last write that
   the server acknowledged.
-- A candidate takes over only after it has seen the record unchanged for one lease duration. The candidate uses the
-  duration that the *holder* wrote to the record, and measures it on its own clock. A change of the uid, the
-  resourceVersion or any other field restarts the wait. The timestamps in the record are informational, and are never
-  compared with a clock.
+- A candidate takes over only after it has seen the lock unchanged for one lease duration. The candidate uses the
+  duration that the current leader stored in the lock, and measures it on its own clock. Any change of the lock restarts
+  the wait, even if only the uid or the resourceVersion has changed. The timestamps in the lock are informational, and
+  are never compared with a clock.
 - Each write specifies the version that it replaces, so only one of several competing candidates can win.
-- The state machine remembers the renew time of each of its recent writes, and treats a record as its own only if the
-  record has one of those renew times. So it can tell its own writes apart from the writes of another process with the
-  same identity, and it recognizes its own write even if the response was lost.
+- Each write of a process has a unique renew time, and the process remembers the renew times of its recent writes. When
+  the process reads the lock, the stored renew time tells it whether it wrote that data itself. This works even if
+  another process uses the same identity, or if the response to the write was lost.
 - A leader that sees another holder stops at once.
 - If the Lease is missing, it might have been deleted while its leader is still active. So creating the Lease does not
   start a term. Like any other candidate, the creator must see the new record unchanged for one lease duration before it
-  acquires the lock. The exception is a leader whose Lease was deleted: it creates the Lease again, and continues to
+  acquires the lock.
+- A leader that finds its own Lease deleted does not have to wait. The leader re-creates the Lease, and continues to
   lead if the creation succeeds before its deadline.
 """
 
@@ -43,7 +45,7 @@ _REMEMBERED_WRITES = 16
 
 
 class Version(NamedTuple):
-    """The version of the stored record. It changes with every write, and when the lock is re-created."""
+    """The version of the data in a lock. It changes with every write, and when the lock is re-created."""
 
     uid: str
     resource_version: str
@@ -54,7 +56,7 @@ _NO_VERSION = Version("", "")
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """The election record, which is the contents of the lock.
+    """The data that a lock stores: who leads, for how long, and when the leader last renewed.
 
     Times are microseconds since 1970 on the writer's wall clock, and are only informational. Because users can
     implement their own locks, the constructor checks the values, and raises TypeError or ValueError if one is invalid.
@@ -74,13 +76,13 @@ class Record:
     version: Version = _NO_VERSION
     """The version of the stored record, which the lock fills in. It is empty in a record that is yet to be written."""
     origin: object = field(default=None, compare=False, repr=False)
-    """Private data of the lock implementation, such as the Lease object from which this record was read.
+    """Private data of the lock implementation. For example, `LeaseLock` keeps the whole Lease object here.
 
-    When the elector builds the record that replaces this record, it copies the data. The lock therefore gets the data
-    back when its method `update` is called.
+    The lock sets this field in the `Record` that it returns. The elector copies the field into the new `Record` that it
+    passes to the lock's method `update`, so the lock gets its data back.
     """
     table: Mapping[str, str] = field(default_factory=dict, hash=False)
-    """The named entries in which sharded replicas record which buckets of keys they hold. Empty without sharding."""
+    """The entries in which sharded replicas state how they divide the object keys. Empty without sharding."""
 
     def __post_init__(self) -> None:
         if not isinstance(self.holder, str):
@@ -102,10 +104,10 @@ class Record:
 
 @dataclass(frozen=True, slots=True)
 class Patch:
-    """A conditional change of some parts of a record.
+    """A conditional change of some parts of the data in a lock (a `Record`).
 
-    The patch applies only if the record has the expected holder and the expected table entries. Other processes can
-    write the rest of the record without causing a conflict.
+    The patch applies only if the lock has the expected holder, and the expected entries in `Record.table`. Other
+    processes can change the remaining fields and entries without causing a conflict.
     """
 
     holder: str
@@ -144,10 +146,11 @@ class Write:
 
 
 class FencingToken(NamedTuple):
-    """Identifies the term in which a leader acts.
+    """Identifies one period of leadership (a term), so that the writes of former leaders can be rejected.
 
-    The token of a later term is always greater, even if the Lease was deleted in between. So a resource can reject any
-    token that is lower than the highest token it has seen.
+    A leader sends its token along with its writes. The token of a later term is always greater, even if the Lease was
+    deleted in between. So the system that receives the writes can reject any token that is lower than the highest token
+    it has seen.
     """
 
     resource_version: int
@@ -165,7 +168,7 @@ class Term:
     deadline: float
     token: FencingToken
     record: Record
-    """The latest record that this process has written and that the lock is known to have stored."""
+    """The lock's contents after the latest write of this process that is known to have succeeded."""
 
 
 class ElectorCore:
@@ -179,11 +182,14 @@ class ElectorCore:
         self.identity = identity
         self.config = config
         self.term: Term | None = None
-        """The current term as leader, or None. The term's deadline might have passed since `expire` was last called."""
+        """The current period of leadership, or None if this process does not lead.
+
+        The value stays set after its deadline has passed, until `expire` is called.
+        """
         self.loss = ""
         """The reason why the lease was lost in the last term, or an empty string if it was not lost."""
         self.observed: Record | None = None
-        """The last record that this process saw. It is kept even if the lock is deleted."""
+        """The lock's contents as this process last saw them. The value is kept even if the lock is deleted."""
         self._candidate = False
         self._observed_at = 0.0
         self._gone = False
@@ -208,14 +214,15 @@ class ElectorCore:
         return True
 
     def resign(self) -> None:
-        """Stop leading or being a candidate. The stored record remains until the lock is released or expires."""
+        """Stop leading or being a candidate. This method does not release the lock; see `release`."""
         self._end()
 
     @property
     def holder(self) -> str:
         """The holder of the lock as last seen, or an empty string if there is none.
 
-        The result is also empty if this process has created the lock but has not acquired it yet.
+        A process that creates a missing lock writes its own identity as the holder, but must wait one lease duration
+        before it leads. During that wait, this property is empty for the process that created the lock.
         """
         seen = self.observed
         if seen is None or self._gone or (self._written_by_us(seen) and not self._written_as_holder(seen)):
@@ -254,8 +261,8 @@ class ElectorCore:
             return self._creation(wall)
         if self._confirm(record, now):
             return None
-        # If this process wrote the stored record as the lock's holder, no other process has led since that write.
-        # In that case, this process can acquire the lock without waiting for the lease to expire.
+        # The lock is normally acquired only if it is released or expired. The exception is a lock whose latest write
+        # came from this process as the leader. No other process can have led since then, so there is no need to wait.
         return self._acquisition(record, wall) if self._written_as_holder(record) or self._free(record, now) else None
 
     def on_write(self, write: Write, now: float) -> None:
@@ -279,8 +286,8 @@ class ElectorCore:
         """
         if record is None or not self._written_as_holder(record):
             return None
-        # The API server rejects a lease duration of 0, so write 1. Some clients might not treat an empty holder as a
-        # release. Such a client then waits only one second before it takes over.
+        # An empty holder marks the lock as released. Some other election libraries might ignore that and wait for the
+        # lease to expire. To keep their wait short, write a lease duration of 1 second (the API server rejects 0).
         empty = replace(record, holder="", lease_duration=1, renew_time=self._stamp(wall), version=_NO_VERSION)
         return Write(empty, record.version, acquires=False)
 
@@ -305,8 +312,8 @@ class ElectorCore:
         """Return when to make the next attempt.
 
         The result is the time `planned`, or a later time if the server asked the client to wait `retry_after` seconds.
-        However, the server's request is followed only up to a limit. A leader makes its attempt early enough to get the
-        response before its term ends, and a candidate waits for one lease duration at most.
+        Two limits apply to the delay that the server asks for. A leader waits only so long that it can get the next
+        response before its leadership ends. A candidate waits for one lease duration at most.
         """
         latest = now + self.config.lease_duration
         if self.term is not None:
@@ -340,7 +347,7 @@ class ElectorCore:
         return self._renewal(term, term.record, wall)
 
     def _still_ours(self, term: Term, record: Record) -> bool:
-        """Return whether the record belongs to the term in which this process leads. If it does not, end the term."""
+        """Return whether `record` was written by this leader during `term`. If it was not, stop leading."""
         if record.holder != self.identity:
             self._lose(f"{record.holder!r} holds the lock" if record.holder else "another process released the lock")
         elif not self._written_by_us(record) or record.transitions != term.number:
@@ -356,7 +363,10 @@ class ElectorCore:
         return entry is not None and entry[0].record.transitions == record.transitions
 
     def _written_as_holder(self, record: Record) -> bool:
-        """Return whether this process wrote `record` as the holder, as opposed to merely creating a missing lock."""
+        """Return whether `record` comes from a write with which this process acquired or renewed the lock.
+
+        The result is False if a candidate only created the missing lock, because that does not make it the leader.
+        """
         if record.renew_time is None or not self._written_by_us(record):
             return False
         write, _ = self._writes[record.renew_time]
@@ -377,7 +387,7 @@ class ElectorCore:
                 if record.version.uid != term.token.lease_uid:
                     term.token = token_of(record)
                 if record.renew_time >= (term.record.renew_time or 0):
-                    term.record = record  # an older record would come from a stale read, and is ignored
+                    term.record = record  # keep the newest data; a stale read can return one of our older writes
                 term.deadline = max(term.deadline, deadline)
         elif self._candidate and write.acquires and record.transitions > self._last_term_led and now < deadline:
             self.loss = ""
@@ -390,9 +400,10 @@ class ElectorCore:
     def _creation(self, wall: int) -> Write:
         """Return the write that creates a missing lock.
 
-        The new record names this process as the holder. The lock might have been deleted while its previous leader was
-        still active, so other candidates must wait one lease duration. With an empty holder, they would acquire the
-        lock at once.
+        The lock is created with this process as its holder, although this process does not lead yet. The reason is that
+        the lock might have been deleted while its previous leader is still active. A lock without a holder could be
+        acquired at once, and there would be two leaders. A lock with a holder makes the other candidates wait one lease
+        duration, which gives the previous leader time to stop.
         """
         last = 0 if self.observed is None else self.observed.lease_duration or 0
         ours = self._claim(max(last, self.config.stored_duration), self._highest_term, wall)
@@ -417,7 +428,7 @@ class ElectorCore:
         return Write(ours, record.version, acquires=False)
 
     def _stamp(self, wall: int) -> int:
-        """Return a renew time that this core never used before, even if the wall clock is set back."""
+        """Return a renew time that this process has never used before, even if the wall clock is set back."""
         self._last_wall = max(wall, self._last_wall + 1)
         return self._last_wall
 

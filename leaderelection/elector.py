@@ -78,7 +78,7 @@ class LeaderElector:
     >>> LeaderElector(MemoryLock(), "replica-1", on_started_leading=work).run(threading.Event())
     leading
 
-    :param lock: stores the election record. Use only one elector per lock and identity
+    :param lock: stores who the leader is. Electors that share a lock must have different identities
     :param identity: the name of this process, which must be different each time the process starts. For example, use
         the host name followed by random digits
     :param config: lease duration, renew deadline and retry period; by default 15, 10 and 2 seconds
@@ -146,8 +146,8 @@ class LeaderElector:
         self._announced = ("", -1)
         self._failed_attempts = 0
         self._last_error = ""  # the error of the last attempt; empty if the attempt succeeded
-        self._released_at = math.inf  # the time of the early attempt that a candidate makes after it sees a release
-        self._renew_at = math.inf  # the time of an early renewal, which is sent before the retry period has passed
+        self._released_at = math.inf  # when to try to acquire the lock, after the watch has reported its release
+        self._renew_at = math.inf  # when to renew, if a renewal is needed before the retry period has passed
         self._set_leading(False)
         after_fork(self, LeaderElector._after_fork)
 
@@ -258,7 +258,7 @@ class LeaderElector:
                 seen = core.observed
             if (won := self._elected()) is not None:
                 return won
-            if seen is not None and not self._last_error:  # do not add a watch request while the server is failing
+            if seen is not None and not self._last_error:  # start no watch if the last request to the server failed
                 self._watcher.follow(seen.version)
             self._await_next_attempt(stop, retry_after)
         return None
@@ -276,7 +276,11 @@ class LeaderElector:
                 self._clock.wait(self._changed, min(at - now, WAKE_INTERVAL))
 
     def _on_lock_change(self, record: Record) -> None:
-        """Schedule an early attempt if the lock was released, or cancel that attempt if the lock has a holder again."""
+        """Handle a change of the lock that the watch has reported.
+
+        If the lock has no holder, schedule an attempt to acquire it after a short random delay. If the lock has a
+        holder, cancel any attempt that was scheduled in this way.
+        """
         with self._changed:
             delay = math.inf if record.holder else _RELEASE_SPREAD * self._rng.random()
             self._released_at = self._clock.now() + delay
@@ -323,7 +327,7 @@ class LeaderElector:
         self._working, self._worker_error = True, None
         try:
             worker.start()
-        except RuntimeError:  # too many threads. KeyboardInterrupt is not caught, because the worker might have started
+        except RuntimeError:  # the thread could not start; after any other exception, it might be running
             self._working = False
             raise
 
@@ -350,8 +354,8 @@ class LeaderElector:
         while True:
             with self._core_locked() as core:
                 now = self._clock.now()
-                # Check the renew deadline before checking whether the worker has returned. If the worker returned
-                # because the deadline passed, the lease must be reported as lost.
+                # A worker may return because it has noticed that the renew deadline has passed. That must be reported
+                # as a lost lease, not as a normal return. So check the deadline first, and the worker second.
                 core.expire(now)
                 if not self._working:
                     return True
@@ -363,8 +367,8 @@ class LeaderElector:
                     return False
                 stall = max(now - wake_at, 0.0)
                 wake_at = math.inf
-                # If the lease was just lost, do not wait below. The elector's callbacks are told about the loss only
-                # when the enclosing `with` block ends, so waiting would delay them.
+                # Skip the wait if the lease has just been lost. `_core_locked` reports the loss to the callbacks when
+                # this `with` block ends, and waiting inside the block would delay that report.
                 if core.term is not None or leadership.over:
                     deadline = math.inf if core.term is None else core.term.deadline
                     wake_at = min(now + WAKE_INTERVAL, give_up_at, deadline)
@@ -508,7 +512,7 @@ class LeaderElector:
         _log.warning("%s: the lease was not released and will expire", self.name)
 
     def _record_to_release(self) -> Record | None:
-        """Return a cached record on which the releasing write can be based, or None if the lock must be read first."""
+        """Return the lock's last known contents if they suffice to release it, or None if it must be read first."""
         return None
 
     def _on_released(self, stored: Record) -> None:
@@ -582,5 +586,5 @@ class LeaderElector:
 
 
 def wall_time() -> int:
-    """Return the wall clock time in microseconds since 1970. It is written to the record, never used for decisions."""
+    """Return the wall clock time in microseconds since 1970. It is stored in the lock, but never used for decisions."""
     return time.time_ns() // 1000

@@ -1,9 +1,11 @@
 """`fenced_update`: writes an object only if no later leader has written it.
 
-`Leadership.guard` alone is not enough, because this process could be paused right after the check while another process
-becomes the leader. So each write is conditional on the resourceVersion that was read, and stores the leader's fencing
-token in an annotation. The token is a number that grows with each new term of leadership. If the old and the new leader
-both write the object, there are two cases:
+`Leadership.guard` checks that this process leads, but that check alone does not make a write safe. The process could be
+paused between the check and the write, while another process becomes the leader.
+
+`fenced_update` therefore stores the leader's fencing token in an annotation of the object. The token is a number that
+grows with each new leader. In addition, each write is conditional on the resourceVersion that was read. If the old and
+the new leader both write the object, there are two cases:
 
 - If the new leader writes first, the API server rejects the old leader's late write. The old leader reads the object
   again, finds the token of a later term in the annotation, and stops.
@@ -72,9 +74,9 @@ def fenced_update(
             uid, version = stored.uid, stored.resource_version
             draft = stored.to_dict()
         not_coroutine(change(draft), "change")
-        # The caller's function `change` might have replaced the metadata. Restore the namespace, name, uid and
-        # resourceVersion, so that the write replaces exactly the version of the object whose fencing token was checked
-        # above.
+        # The fencing token was checked on one particular version of the object, so the write must replace exactly that
+        # version. The caller's function `change` might have altered the metadata that identifies the version. Restore
+        # the namespace, name, uid and resourceVersion.
         metadata = draft["metadata"] = dict(draft.get("metadata") or {})
         metadata.update(namespace=key.namespace, name=key.name, uid=uid, resourceVersion=version)
         annotation = {FENCING_ANNOTATION: str(leadership.token.resource_version)}

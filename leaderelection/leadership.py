@@ -45,9 +45,9 @@ class Leadership:
     """One term of a leader, which is one uninterrupted period of leadership. Thread-safe.
 
     The elector passes this object to the worker (`on_started_leading`). The worker runs until `stop` is set, and calls
-    `guard()` right before each action that only the leader may take. The term can still end in the short time between
-    that check and the action. To rule out conflicts with the next leader, the resource that the worker acts on must
-    check the fencing `token`.
+    `guard()` right before each action that only the leader may take. The leadership can end in the short time between
+    that check and the action. To be safe in that case too, send the fencing `token` along with the action. The system
+    that receives the action must reject a token that is older than the newest token it has seen.
 
     :param term: the term's number, deadline and fencing token, as of the last acknowledged write
     :param clock: the clock on which the deadline is measured

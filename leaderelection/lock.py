@@ -1,10 +1,11 @@
-"""Locks that store the record of an election: the `Lock` protocol, a Kubernetes Lease, and a lock in memory for tests.
+"""Locks that store who the leader is: the `Lock` protocol, a Kubernetes Lease, and a lock in memory for tests.
 
-A lock only reads and writes one record with compare-and-swap, and makes no decisions about the election. The elector
-treats any exception from a lock as a failed attempt. Only `LockConflict` guarantees that a write was not applied.
+A lock only reads and writes one value, a `Record`, with compare-and-swap. It makes no decisions about the election. The
+elector treats any exception from a lock as a failed attempt. Only `LockConflict` guarantees that a write was not
+applied.
 
-A lock that can also be watched (`WatchableLock`) lets candidates take over right after a release. Sharded replicas need
-a lock that can also change a part of the record (`PatchableLock`).
+There are two optional extensions. A `WatchableLock` reports its changes, which lets candidates take over right after a
+release. A `PatchableLock` can change single fields of the stored value, which sharded replicas need.
 """
 
 from __future__ import annotations
@@ -74,7 +75,7 @@ _REASONS: tuple[tuple[type[InformersError], FailureReason], ...] = (
 
 
 class Lock(Protocol):
-    """Stores one record, with compare-and-swap.
+    """Stores one `Record` (the leader's identity, lease duration and renew time), with compare-and-swap.
 
     Each call blocks for at most `timeout` seconds, and may raise any exception. A `LockError` gives the elector more
     information than other exceptions do: the elector counts the error's `reason` in the metrics, and delays its next
@@ -98,8 +99,8 @@ class Lock(Protocol):
     def update(self, record: Record, version: Version, timeout: float) -> Record:
         """Replace the record if its version is `version`, and return it as stored.
 
-        The field `record.origin` carries this lock's private data. It is copied from the record with the version
-        `version`, which this lock returned earlier from `get`, `create` or `update`.
+        A lock can attach private data to each `Record` that it returns, in the field `origin`. The elector passes that
+        data back: `record.origin` is the data that this lock attached when it returned the version `version`.
 
         :param record: the holder, duration and times to store
         :param version: the version of the record on which the change is based
@@ -217,9 +218,9 @@ class LeaseLock(WatchableLock, PatchableLock):
             try:
                 return _record(self._leases.patch(self.key, _json_patch(patch), type="json", timeout=timeout))
             except (ConflictError, InvalidError, NotFoundError) as error:
-                # The API server returns status 422 both if a "test" operation of the JSON patch fails and if the
-                # patched Lease is invalid. Only a failed "test" operation is a conflict. The error for an invalid Lease
-                # can be recognized by its non-empty attribute `causes`.
+                # The API server returns status 422 in two cases: a "test" operation of the JSON patch has failed, or
+                # the patched Lease is invalid. Only the first case is a conflict. To tell the cases apart, check the
+                # error's `causes`, which are filled in only for an invalid Lease.
                 if isinstance(error, InvalidError) and error.causes:
                     raise
                 raise LockConflict(f"{self} was changed or deleted in the meantime") from error

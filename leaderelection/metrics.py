@@ -26,7 +26,7 @@ class ElectorMetrics(Protocol):
         """
 
     def slow_path(self) -> None:
-        """Report that a leader had to read the lock in order to renew it."""
+        """Report that a leader had to read the lock before renewing it. A renewal normally needs only a write."""
 
     def attempt_failed(self, reason: FailureReason) -> None:
         """Report a failed attempt to acquire or renew the lock.
@@ -35,11 +35,12 @@ class ElectorMetrics(Protocol):
         """
 
     def margin(self, seconds: float) -> None:
-        """Report how much of the safety margin (`Config.margin`) is left after the longest stall of the current term.
+        """Report the safety margin, reduced by the longest pause of the process since it became the leader.
 
-        A stall is a pause of the process. The elector measures a stall by how late its thread wakes from a timed wait.
+        The safety margin (`Config.margin`) is the time between the moment at which a leader stops and the moment at
+        which the next leader can start. The elector measures a pause by how late its thread wakes from a timed wait.
 
-        :param seconds: the margin minus the stall. A negative value means that two leaders can act at the same time
+        :param seconds: the margin minus the pause. A negative value means that two leaders can act at the same time
         """
 
 
@@ -58,9 +59,10 @@ class PrometheusElectorMetrics:
 
     `leader_election_master_status` and `leader_election_slowpath_total` are the same as in client-go.
     `leader_election_failed_attempts_total` also has the label `reason`, whose value is a `FailureReason`.
-    `leader_election_margin_seconds` is the safety margin minus the longest pause of the process in the current term.
-    The safety margin is the time between the end of this leader's term and the start of the next term. If the metric is
-    below 0, two leaders can act at the same time.
+
+    The safety margin is the time between the moment at which a leader stops and the moment at which the next leader can
+    start. `leader_election_margin_seconds` is that margin minus the longest pause of the process since it became the
+    leader. If this metric is below 0, two leaders can act at the same time.
 
     :param registry: the registry to use, by default a new one; also available as the attribute `registry`
     """

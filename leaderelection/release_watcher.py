@@ -22,7 +22,7 @@ _log = logging.getLogger(__name__)
 class ReleaseWatcher:
     """Watches a lock on its own thread, with one connection, from the first `follow` until `close`.
 
-    :param on_change: called with the new record after each change, on the watcher's thread
+    :param on_change: called with the lock's new contents after each change, on the watcher's thread
     """
 
     def __init__(self, lock: Lock, name: str, on_change: Callable[[Record], None]) -> None:
@@ -77,6 +77,6 @@ class ReleaseWatcher:
             else:
                 _log.debug("%s: the watch failed: %s", self._name, describe(error))
             if isinstance(error, LockError):
-                # Keep this thread alive for the Retry-After time that the server asked for. That delays the next watch,
-                # because the method `follow` starts no new watch while this thread is alive.
+                # The server may have asked us to wait (Retry-After) before the next watch. The method `follow` starts
+                # no new watch while this thread is alive, so keeping the thread alive enforces that wait.
                 self._closed.wait(error.retry_after)

@@ -1,14 +1,14 @@
 """`ShardElector`: divides the object keys into buckets, and lets each replica work on the keys in its own buckets.
 
-A `ShardElector` is a `LeaderElector` that follows the rules in `leaderelection.shards`, which also defines the words
-used here. The lock stores a table of the replicas (the *members*) and their buckets. Here, a *term* is the period
-during which this replica is a member.
+A `ShardElector` is a `LeaderElector` that follows the rules in `leaderelection.shards`. The lock stores a table of the
+participating replicas (the *members*) and their buckets. In this module, a *term* is the period during which this
+replica is a member.
 
 Because several replicas write the same lock, this class adds three things to `LeaderElector`:
 
-- It watches the lock during the term.
-- After a renewal, it sends a claim (a write that takes free buckets or removes expired members) if one is needed.
-- It writes early, without waiting for the retry period, after a conflict or when buckets can move to another replica.
+- A replica keeps watching the lock while it is a member, to see the writes of the other replicas.
+- After each renewal, a replica sends a second write if it can take free buckets or remove expired members.
+- A replica writes without waiting for the retry period after a conflict, or when buckets can move to another replica.
 """
 
 from __future__ import annotations
@@ -53,9 +53,10 @@ class ShardElector(LeaderElector):
     """Divides the buckets of keys (see `bucket_of`) equally among all replicas that use the same lock.
 
     `run` makes this replica a member of the group, and then calls the worker, `on_started_leading`. So the worker runs
-    on *every* replica. The worker's `Leadership` has a single deadline that covers all buckets of the replica, so call
-    `guard` before each request. If the replica does not renew before the deadline, it loses the lease, as in leader
-    election. The replica keeps its buckets until the worker has returned, and then hands all of them over.
+    on *every* replica. A replica renews all its buckets together, so they share the deadline of the worker's
+    `Leadership`. Call `Leadership.guard` before each request to check that the deadline has not passed. If the replica
+    does not renew before the deadline, it loses the lease, as in leader election. The replica keeps its buckets until
+    the worker has returned, and then hands all of them over.
 
     One replica is also the leader, for work that must run on only one replica. `is_leader`, `leader` and the fencing
     token refer to that role. A `LeaderElector` that uses the same lock without sharding waits until all sharded
@@ -153,9 +154,9 @@ class ShardElector(LeaderElector):
         if self._attempting:
             self._watch_table()
         with self._changed:
-            # The watch might have reported a change of the lock during this attempt. The watch's callback
-            # (`_on_lock_change`) then decided whether a write is needed, based on the buckets that this replica held at
-            # that moment. The attempt might have changed those buckets since, so decide again.
+            # When the watch reports a change of the lock, `_on_lock_change` decides whether this replica must write.
+            # That decision depends on which buckets the replica holds. The requests above may have changed those
+            # buckets, so repeat the decision for the latest change that the watch has reported.
             if self._watched is not None and self._core.should_write(self._watched):
                 self._write_soon()
             self._watched = None
@@ -186,8 +187,8 @@ class ShardElector(LeaderElector):
         return stored
 
     def _record_to_release(self) -> Record | None:
-        # To leave the group, a replica sends a patch. The patch does not depend on the table entries of other replicas.
-        # So it can be built from the last observed record, even if other replicas have written the lock since.
+        # The lock does not have to be read before this replica leaves the group. The patch with which a replica leaves
+        # depends only on that replica's own entry in the lock, so later writes of other replicas do not matter.
         return self._core.observed
 
     def _describe_failures(self) -> str:

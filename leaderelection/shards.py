@@ -2,43 +2,44 @@
 
 Each object key belongs to one of `BUCKETS` *buckets*. The replicas that share the buckets are called *members*. The
 lock stores a *table*, which is valid only while the lock's holder is `SHARDED`. In the table, each member has an
-*entry* that lists its buckets. One additional entry, the *roster*, lists the names of all members' entries. A *plain
-elector* is a `LeaderElector` that uses the same lock without sharding.
+*entry* that lists its buckets. One additional entry, the *roster*, lists the names of all members' entries.
 
 `ShardCore` is called in the same way as `ElectorCore`, but its *term* is the period during which this process is a
-member. Its writes are normally conditional patches. A write *tests* a value if the write succeeds only while that value
-is unchanged. There are two kinds of writes:
+member. Its writes are normally conditional patches, which succeed only if certain values in the lock are unchanged.
+There are two kinds of writes:
 
-- A *renewal* rewrites the member's own entry, and tests only that entry and the lock's holder. So renewals of different
-  members do not conflict with each other. A renewal can remove buckets from the entry, but never adds any.
-- A *claim* adds the member to the table, takes free buckets, or removes expired entries. A claim also tests the roster,
-  and sets the roster to a value that it has never had before. So if several members read the same roster and then send
-  claims, only one claim succeeds.
+- A *renewal* rewrites the member's own entry, on the condition that this entry and the lock's holder are unchanged. The
+  condition does not involve other entries, so renewals of different members do not conflict with each other. A renewal
+  can remove buckets from the entry, but never adds any.
+- A *claim* adds the member to the table, takes free buckets, or removes expired entries. A claim has the additional
+  condition that the roster (the list of members) is unchanged. Each claim sets the roster to a value that it has never
+  had before. So if several members read the same roster and then send claims, only the first claim succeeds.
 
 As long as `Config.margin` is not negative, no two replicas hold a bucket at the same time, for these reasons:
 
 - A member holds a bucket only after it has added the bucket to its entry and that write was acknowledged. The member
   then lists the bucket in every write until the work on the bucket has ended. A member holds no buckets after its
   deadline. The deadline counts from the time at which the member *sent* its last acknowledged write.
-- A claim takes a bucket only if none of the entries that stay in the table lists that bucket. Between reading the table
-  and sending the claim, another member could take the bucket only with a claim of its own. That member's claim would
-  change the roster, so the later claim would fail.
+- A member takes a bucket only if it has read in the table that no remaining member lists that bucket. Suppose that
+  members A and B both see the same free bucket, and A takes it first. A's write changes the roster. B's write is
+  conditional on the old roster, so it fails.
 - Each write succeeds only if the member's own entry is unchanged. If the member has no entry yet, the roster (the list
   of all entries) must be unchanged instead. So a write that arrives late cannot undo a newer write.
 - A process removes another member's entry in only two cases: the member has left, or the process has seen the entry
   unchanged for the entry's lease duration. The process measures that time on its own clock. The removal is conditional
   on the entry being unchanged, so it fails if the member has renewed in the meantime.
-- Every write changes the lock's renew time, and the lock's lease duration is the longest lease duration in the table.
-  So to an elector without sharding, the lock appears to have a live leader until every member has left or expired. A
-  member stops if it sees that the lock's holder is not the special identity `SHARDED`.
-- A replica starts a new, empty table only in situations in which an elector without sharding could acquire the lock.
+- A `LeaderElector` without sharding cannot acquire the lock until every member has left or expired. Such an elector
+  waits until the lock has been unchanged for the lock's lease duration. But every write of a member changes the lock's
+  renew time, and the lock's lease duration is the longest lease duration of any member.
+- A member stops if it sees that the lock's holder is not the special identity `SHARDED`.
+- A replica starts a new, empty table only if no leader is active, by the same rules as in ordinary leader election.
 - An entry might be unreadable, or might be missing although the roster names it. The member that wrote the entry might
   then hold any bucket. Such an entry is treated as listing all buckets, and expires after the lock's lease duration.
   Until then, the other members keep their buckets, but cannot take additional ones.
-- In three situations, the table might lack a replica that still holds buckets: the lock was deleted, the roster is
-  unreadable, or this member's last write is missing from the table. The next claim then adds a placeholder name to the
-  roster, without an entry. The missing entry is treated as listing all buckets, so no bucket can be taken until the
-  placeholder expires.
+- In three situations, a replica might hold buckets without appearing in the table: the lock was deleted, the roster is
+  unreadable, or this member's last write is missing from the table. To protect such an unknown replica, the next claim
+  adds a made-up name to the roster, without an entry for that name. A name without an entry counts as holding all
+  buckets. So no member can take a bucket until that name expires.
 
 If the lock is restored from a backup, a process that has not written since the backup cannot tell that the table is
 outdated, and might take buckets that another member still holds. So, as with leader election, the API servers must stay
@@ -104,8 +105,8 @@ class Ability(enum.IntEnum):
 class Member(msgspec.Struct, frozen=True, rename="camel"):
     """The entry of one replica (a member) in the table that the lock stores.
 
-    `renew_time` only identifies the write, and is never compared with a clock. A `lease_duration` of 0 means that the
-    member has left.
+    `renew_time` only identifies the write that stored the entry, and is never compared with a clock. A `lease_duration`
+    of 0 means that the member has left.
     """
 
     identity: str
@@ -133,11 +134,11 @@ class ShardCore(ElectorCore):
     def __init__(self, identity: str, config: Config) -> None:
         super().__init__(identity, config)
         self.held: frozenset[int] = frozenset()
-        """The buckets that this process may work on until the deadline of its term."""
+        """The buckets that this replica holds. It may work on their keys until its lease reaches the renew deadline."""
         self.draining: frozenset[int] = frozenset()
-        """The subset of `held` that this process must give up. A bucket is given up when it is passed to `drained`."""
+        """The buckets that this replica holds but must give up. Pass a bucket to `drained` once its work has ended."""
         self.ability = Ability.FULL
-        """The ability that the next write announces to the other members."""
+        """How much of its work this replica can do. The next write announces this value to the other replicas."""
         self.table: Table = {}
         """The members as last seen, by the names of their entries."""
         self.name = ""
@@ -162,9 +163,9 @@ class ShardCore(ElectorCore):
         return next((each.identity for each in self.table.values() if each.identity and LEADER in each.buckets), "")
 
     def drained(self, buckets: Iterable[int]) -> bool:
-        """Give up each given bucket that is in `draining`. Return whether any bucket was given up.
+        """Give up those of `buckets` that this replica was asked to give up. Return whether there were any.
 
-        If this replica's ability is `Ability.NONE`, any held bucket except `LEADER` can be given up.
+        A replica that is stopping or cannot work (`Ability.NONE`) can give up any of its buckets, except `LEADER`.
         """
         done = (self.held - {LEADER} if self.ability is Ability.NONE else self.draining).intersection(buckets)
         self.held -= done
@@ -199,12 +200,13 @@ class ShardCore(ElectorCore):
         return self.begin(now, wall) or self._claim_on(record, now, wall)
 
     def claim(self, now: float, wall: int) -> Write | None:
-        """Return a claim, or None if no claim is needed.
+        """Return a write that takes free buckets, removes expired replicas or repairs the list of replicas.
 
-        A claim is a write that takes free buckets, removes expired entries or repairs the list of members (the roster).
-        A claim can be rejected with a conflict. The member must then still send a renewal before its deadline. If the
-        remaining time is too short for both a claim and a renewal, the members avoid conflicts by taking turns. In that
-        case, this member sends a claim only when it is this member's turn, which the method `_is_next` decides.
+        Return None if no such write is needed.
+
+        If several replicas send such a write at the same time, all but one get a conflict. Those replicas then need a
+        second request to renew their leases. If this replica's deadline is too close for two requests, it avoids that
+        risk: it writes only if `_is_next` says that it is this replica's turn.
         """
         self.expire(now)
         if self.term is None or self.observed is None or self._gone or self._must_read:
@@ -219,9 +221,9 @@ class ShardCore(ElectorCore):
     def on_write(self, write: Write, now: float) -> None:
         """See `ElectorCore.on_write`."""
         super().on_write(write, now)
-        # A claim (a write that also changes the list of members) can add buckets to our entry. If its response is lost,
-        # we do not know what our entry contains. A renewal that is conditional on the old entry might then fail and
-        # waste a request, so the next attempt reads the lock first.
+        # Every write other than a plain renewal can add buckets to this replica's entry. If the response to such a
+        # write is lost, we do not know what the entry contains. A renewal has to state the entry's current value, so
+        # the next attempt must read the lock first.
         self._must_read = write.patch is None or ROSTER in write.patch.entries
 
     def on_conflict(self) -> None:
@@ -229,7 +231,7 @@ class ShardCore(ElectorCore):
         self._must_read = False
 
     def on_write_response(self, record: Record, now: float) -> None:
-        """Process the response to the last write: start or extend the membership, and hold any newly taken buckets."""
+        """Process the response to the last write: start or extend the membership, and add new buckets to `held`."""
         self.expire(now)
         self._observe(record, now)
         self._stop_for_rival()
@@ -239,12 +241,12 @@ class ShardCore(ElectorCore):
             return
         if self.term is None:
             if not write.acquires:
-                return  # this replica's membership ended while the renewal was in flight
+                return  # this replica stopped being a member while its renewal was in flight
             self.term, self.loss = Term(record.transitions, deadline, token_of(record), record), ""
         if LEADER in self._taking or record.version.uid != self.term.token.lease_uid:
             self.term.token = token_of(record)
         self.term.deadline, self._last_confirmed = deadline, stamp
-        if self.ability is not Ability.NONE:  # with Ability.NONE, the next renewal frees the newly taken buckets again
+        if self.ability is not Ability.NONE:  # a replica that cannot work drops the new buckets in its next renewal
             self.held |= self._taking
         self.draining |= self._surplus(self._survivors(now))
 
@@ -307,7 +309,8 @@ class ShardCore(ElectorCore):
         if record is not None and record.holder == SHARDED and ROSTER in stored:
             return self._write_of(patch, acquires=self.term is None)
         # A patch detects competing writes by requiring that the stored list of members (the roster) is unchanged. This
-        # lock has no roster yet. So replace the whole record instead, on the condition that its version is unchanged.
+        # lock has no roster yet, so a patch is not safe. Replace the lock's whole contents, on the condition that the
+        # lock's version is unchanged.
         written = patch.apply_to(replace(record or Record(), holder=SHARDED))
         assert written is not None
         return Write(written, None if record is None else record.version, acquires=self.term is None)
@@ -327,7 +330,10 @@ class ShardCore(ElectorCore):
         self._seen_at = {entry: self._seen_at.get(entry, now) for entry in seen}
 
     def _read(self, record: Record) -> Table:
-        """Return the members in the record's table, with a placeholder for each missing or unreadable entry."""
+        """Return the replicas that `record` lists.
+
+        If the entry of a replica is missing or unreadable, the result has a `Member` for it that holds all buckets.
+        """
         if record.holder != SHARDED:
             return {}
         roster, unknown = _roster(record), self._unknown_member(record)
@@ -347,7 +353,7 @@ class ShardCore(ElectorCore):
         }
 
     def _stop_for_rival(self) -> None:
-        """End the term if the last observed record shows that the lock or one of our buckets is no longer ours."""
+        """Stop being a member if the lock is no longer sharded, or if another replica lists one of our buckets."""
         if self.term is None or self.observed is None or self._gone:
             return
         if (holder := self.observed.holder) != SHARDED:
@@ -404,8 +410,9 @@ class ShardCore(ElectorCore):
         return free & {LEADER} | frozenset(sorted(free - {LEADER})[: max(self._missing(table), 0)])
 
     def _surplus(self, table: Table) -> frozenset[int]:
-        # A member without an identity is a placeholder for a missing or unreadable entry, and is assumed to hold all
-        # buckets. While the table has a placeholder, no member can take a bucket, so giving up buckets is pointless.
+        # If a replica's entry is missing or unreadable, `table` has a member without an identity in its place. That
+        # member is assumed to hold all buckets, so no replica can take a bucket until it expires. Keep our buckets
+        # during that time, because nobody could take them over.
         if not all(member.identity for member in table.values()):
             return frozenset()
         kept = sorted(self.held - self.draining - {LEADER}, reverse=True)

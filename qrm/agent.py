@@ -88,9 +88,9 @@ class StartSource(Protocol):
 
 
 class Tracker(Backend, Protocol):
-    """A backend that also tracks the running containers: either `ScoreAdjuster` or `ContainerTracker`.
+    """A backend that also provides the list of running containers, which the agent needs to report OOM kills.
 
-    `ContainerTracker` is used only if `ScoreAdjuster` is not.
+    `ScoreAdjuster` plays this role if it is one of the backends. Otherwise, `ContainerTracker` does.
     """
 
     @property
@@ -186,8 +186,8 @@ class Agent:
                     backend.close()
                 except (QrmError, OSError) as error:
                     _log.error("cannot stop %s properly: %s", name, error)
-        # Stop the pod source last, because stopping it can take seconds. If the user presses Ctrl-C again during that
-        # time and so aborts the shutdown, the backends have already undone their changes.
+        # Stop the source of pods last, because that can take seconds, and an impatient user might abort the shutdown
+        # with a second Ctrl-C. By this point, the backends have already undone their changes, so an abort does no harm.
         self._pods.stop()
 
     def status(self) -> AgentStatus:
@@ -260,8 +260,8 @@ class Agent:
     def _deleted_but_running(self, listed: Collection[Pod]) -> list[Pod]:
         """Return the pods that were force-deleted but still have processes. These pods must keep their priority.
 
-        Mirror pods are left out. The kubelet recreates a deleted mirror pod with a new UID, and the containers then
-        belong to the new pod.
+        The mirror pod of a static pod is left out. When a mirror pod is deleted, the kubelet recreates it with a new
+        UID, and the running containers get their priority from that new pod.
         """
         uids = {container.uid for container in self._tracker.containers} - {pod.uid for pod in listed}
         return [
@@ -315,13 +315,14 @@ class Agent:
     def _react(self, kills: Sequence[Kill], source: KillSource) -> None:
         containers = self._tracker.containers
         try:
-            # Notify the tracker before reporting anything, because the next kill may follow within milliseconds.
+            # Let the tracker choose the next containers to kill before this kill is logged and reported, because the
+            # kernel may kill again within milliseconds.
             self._tracker.on_kills([kill.pid for kill in kills if source.local_ids])
         finally:
-            # The tracker's `on_kills` method makes only the urgent changes, so schedule a full sync of all backends.
-            # Delay the sync until the killed process has exited, because a sync needs memory and could otherwise cause
-            # another OOM kill. If the killed process's container is still running, use a longer delay, so that repeated
-            # kills in that container do not each cause a sync.
+            # `on_kills` has made only the urgent changes, so schedule a full sync of all backends. A sync needs memory,
+            # and could cause another OOM kill if it ran now. So delay it until the killed process has freed its memory.
+            # A container that survives the kill may lose many processes in a row. Use a longer delay in that case, so
+            # that one sync covers several kills.
             ended = len(self._tracker.containers) < len(containers)
             self._queue.add_after(_SYNC, SETTLE_SECONDS if ended else RETRY_SECONDS)
             if not source.local_ids:

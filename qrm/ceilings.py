@@ -18,8 +18,8 @@ from qrm.qos import LAST, QoSLevel
 MIRROR_KEY = "kubernetes.io/config.mirror"
 """The annotation that identifies the mirror pod of a static pod.
 
-A tenant gains nothing by forging this annotation. The annotation cannot be added to an existing pod. And if a tenant
-creates a pod with the annotation through the API server, no kubelet starts that pod.
+Static pods may have any priority, but a user cannot get that privilege by forging this annotation. The API server does
+not allow adding the annotation to an existing pod. And if a user creates a new pod with it, no kubelet starts that pod.
 """
 
 _OTHERS = "*"

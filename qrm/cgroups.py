@@ -26,9 +26,9 @@ _POD = re.compile(r"(?:[a-z-]+-)?pod(?P<uid>[0-9a-f]{8}(?:[-_]?[0-9a-f]{4}){3}[-
 _NO_PROCESSES = (errno.ENOENT, errno.ENODEV, errno.EOPNOTSUPP, errno.ENAMETOOLONG)
 """If reading a cgroup fails with one of these errors, the cgroup is treated as having no processes.
 
-These errors occur if the cgroup has just been removed. They occur for a threaded cgroup, because only its parent lists
-the processes. They also occur if a container has nested its cgroups so deeply that the path is too long. Such a
-container must not keep us from finding the other containers.
+The errors have three causes. The cgroup may have just been removed. It may be a threaded cgroup, whose processes only
+its parent lists. Or its path may be too long, because a container has nested cgroups very deeply. Raising an error for
+a long path would let one container keep the agent from finding all the others.
 """
 
 
@@ -182,8 +182,8 @@ class CgroupFinder:
             # container, for example during a postStart hook.
             self._walk()
         listed = {self._found[container] for container in pod.containers.values() if container in self._found}
-        # The cgroup of a static pod is not named after the mirror pod's UID. If no cgroup has the pod's UID, use the
-        # parent cgroup of one of the pod's containers.
+        # Normally, a pod's cgroup is named after the pod's UID. A static pod is the exception: we know only the UID of
+        # its mirror pod, which appears in no cgroup name. So fall back to the parent of one of the containers' cgroups.
         parents = (parent for path in listed if pod_uid(parent := os.path.dirname(path)))
         own = self._pods.get(pod.uid) or next(parents, None)
         if own is None:

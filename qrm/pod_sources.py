@@ -18,8 +18,8 @@ from qrm.trimmed_pods import TrimmedPods
 _PAGE_SIZE = 20
 """The number of pods per list request.
 
-The number is small because each page of the list arrives with complete pod objects. The agent removes the unused fields
-only afterwards. A page must fit into the agent's memory, even if each pod is as large as the API server allows.
+The number is small because a whole page of pods is in memory at once, before the agent can remove the unused fields.
+A page must fit into the agent's memory, even if each pod is as large as the API server allows.
 """
 
 

@@ -148,8 +148,8 @@ def priority_of(
     gets `IGNORED` instead, because the kubelet already protects it.
 
     No pod gets a priority above `ceiling`. A pod may opt out of priorities, by asking for `IGNORED`, only if `ceiling`
-    is 300. If any pod could opt out, a Guaranteed pod could do so to keep the low `oom_score_adj` that the kubelet gave
-    it. That pod would then outlive more important pods.
+    is 300. The reason is that a pod that opts out keeps the `oom_score_adj` that the kubelet gave it, which is very low
+    for a Guaranteed pod. By opting out, any Guaranteed pod could therefore outlive more important pods.
 
     :param annotations: the pod's `metadata.annotations`
     :param ceiling: the highest priority that the pod may have; see `Ceilings`
@@ -166,7 +166,8 @@ def priority_of(
     elif critical or node_critical:
         requested, source = IGNORED if node_critical else LAST, "protection as a critical pod"
     else:
-        requested, source = default, annotations.get(LEVEL_KEY, "")  # a pod without annotations has asked for nothing
+        # `source` names what the pod asked for, for the error message. It is "" if the pod has no QoS level annotation.
+        requested, source = default, annotations.get(LEVEL_KEY, "")
     needed = LAST if requested == IGNORED else requested
     if needed <= ceiling:
         return OomPriority(requested), problem

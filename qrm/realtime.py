@@ -1,9 +1,10 @@
 """Keep this process responsive on a node that has run out of memory.
 
-Before the kernel kills a process, it drops every page that it can read from disk again, including the agent's code.
-After the kill, the process that caused the memory shortage keeps allocating, and soon uses up the freed memory. Before
-the memory runs out again, the agent must raise the `oom_score_adj` of the containers that should be killed next. So the
-agent cannot afford to wait for the disk or for a CPU.
+Right after an OOM kill, the agent must raise the `oom_score_adj` of the containers that should be killed next. It has
+little time, because the process that caused the shortage keeps allocating, and soon uses up the freed memory.
+
+Two things could delay the agent. It might have to wait for a CPU. It might also have to read its own code from disk,
+because the kernel drops such pages from memory before it resorts to a kill. This module prevents both delays.
 """
 
 from __future__ import annotations
@@ -30,8 +31,8 @@ _libc = ctypes.CDLL(None, use_errno=True)
 def enter_realtime() -> str:
     """Lock this process in memory, and give the calling thread the lowest real-time priority.
 
-    Threads that the calling thread starts later inherit the priority. Call this function before starting other threads,
-    because a thread with a normal priority delays all other threads while it holds the GIL.
+    Threads that the calling thread starts later inherit the priority, so call this function before starting any thread.
+    A thread with a normal priority could be preempted while it holds the GIL, and would block the real-time threads.
 
     Return a description of the steps that failed, or "" if all steps succeeded. Failures are also logged.
     """
@@ -132,7 +133,7 @@ def _set_policy(thread: int, policy: int) -> None:
 def _lock_memory() -> None:
     try:
         resource.setrlimit(resource.RLIMIT_MEMLOCK, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
-    except ValueError:  # locked memory is still limited, so locking future pages could make allocations fail
+    except ValueError:  # the limit on locked memory remains; lock only existing pages, or later allocations could fail
         steps = [_MCL_CURRENT]
     else:  # lock future pages only once they are used, because most of a thread's stack is never used
         steps = [_MCL_CURRENT, _MCL_FUTURE | _MCL_ONFAULT]

@@ -85,8 +85,9 @@ class Reports:
             victim = judge(kill, running).victim
             if self._is_repeat(kill, victim):
                 continue
-            # Leave out the containers that earlier entries of `kills` have hit, because those containers were no longer
-            # running at the time of this kill. Keep the container that this kill hit, even if it was hit before.
+            # `running` lists the containers as they were before the first kill. Leave out those that an earlier kill in
+            # this loop has hit, so that they are not reported as less important containers that were spared. Always
+            # keep the container that this kill hit, so that `judge` can attribute the kill to it.
             verdict = judge(kill, [container for container in running if container == victim or container not in ended])
             if verdict.victim is None:
                 _log.info("%s", verdict.text)
@@ -105,7 +106,8 @@ class Reports:
     def _is_repeat(self, kill: Kill, victim: Container | None) -> bool:
         with self._lock:
             reported = list(self._reported)
-        # The killed container might no longer be running, so also look for it among the victims of earlier kills.
+        # If an earlier kill has ended the container, it is no longer among the running containers, and `victim` is
+        # None. In that case, look for the container among those whose kills were already reported.
         victim = victim or judge(kill, [container for _, container in reported]).victim
         return victim is not None and any(
             container.cgroup == victim.cgroup and (container.oom_group or pid == kill.pid)

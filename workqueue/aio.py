@@ -93,9 +93,9 @@ class AsyncWorkQueue(QueueShell[T]):
         """Wait until an item is ready, and return it. Call `done` when you have processed the item.
 
         :param timeout: seconds to wait for an item; None waits without limit, and 0 or less does not wait
-        :raises ShutDown: the queue was shut down and no item is ready. Another worker might still be processing an item
-            that was added again. `get` does not wait for that item, because the other worker is expected to call `get`
-            after `done`
+        :raises ShutDown: the queue was shut down and no item is ready. An item can still become ready afterwards, if it
+            was added again while another worker was processing it. That worker is expected to fetch the item itself, by
+            calling `get` after `done`
         :raises GetTimeout: no item became ready in time
         """
         self._acquire()
@@ -175,7 +175,7 @@ class AsyncWorkQueue(QueueShell[T]):
             self._timer_at = me.due = due
 
     def _leave(self, me: _Sleeper) -> None:
-        if me in self._available:  # the queue did not wake this task, so the task is still registered
+        if me in self._available:  # waking a task removes it from `_available`, so this task was not woken
             del self._available[me]
             self._getters -= 1
         self._clear_timer(me)
@@ -212,7 +212,7 @@ class AsyncWorkQueue(QueueShell[T]):
         finally:
             if not me.is_collected():
                 with self._lock:
-                    if me in self._drained:  # the queue did not wake this task, so the task is still registered
+                    if me in self._drained:  # waking a task removes it from `_drained`, so this task was not woken
                         self._drained.remove(me)
 
     def _wake_getter(self) -> None:

@@ -92,7 +92,7 @@ class Checker:
 
         @functools.wraps(function)
         def check_and_call(*args: Any, **kwargs: Any) -> Any:
-            __tracebackhide__ = True  # makes pytest hide this frame and show the caller's line
+            __tracebackhide__ = True  # makes pytest omit this function from tracebacks, and show the caller's line
             if (wrong := parameters().first_wrong(args, kwargs)) is None:
                 return function(*args, **kwargs)
             argument, value, rule = wrong
@@ -162,7 +162,7 @@ class Parameters:
                 if not rule.accepts(value):
                     return name, value, rule
         for name, value in kwargs.items():
-            # A function with a `**options` parameter accepts any keyword, so Python would not reject an unknown one.
+            # Python itself does not reject a misspelled keyword if the function takes `**options`, so reject it here.
             if self._has_options and name not in self.by_keyword:
                 known = ", ".join(keyword for keyword in self.by_keyword if keyword not in ("self", "cls"))
                 raise TypeError(f"{self._name}() got an unexpected keyword argument {name!r}; it takes {known}")
@@ -270,7 +270,7 @@ def _is_factory(function: Any, result: Any) -> bool:
     An example is ``predicates=[field_changed]``, where the user forgot to call the factory `field_changed`.
     """
     if isinstance(function, type):
-        return result in (None, NoneType)  # calling the class would only create an instance that nobody uses
+        return result in (None, NoneType)  # a class is a mistake if the callback's result, the instance, is discarded
     if not inspect.isfunction(function) or result in (Any, object) or _may_return(result, [abc.Callable]):
         return False
     try:

@@ -14,11 +14,11 @@ In addition, an item is *in process* from `get` until `done`. That period is cal
 Items with a higher priority are returned first. *Ageing* keeps low-priority items from starving: from time to time,
 `get` returns the item that has been ready longest, if it has been ready for more than `max_priority_age` seconds.
 
-Each queued item is represented by an *entry*. Ready entries are kept in the order in which they became ready. As long
-as all ready entries have the same priority, `get` returns them in that order. When a second priority appears, the
-entries are also grouped by priority, and each group is called a *priority class*. The priority classes are dropped when
-no ready entry is left. A queue that uses no priorities therefore spends no time on priority classes. Grouping the ready
-entries into classes takes at most one step per entry.
+Each queued item is represented by a `QueueEntry`. Ready entries are kept in the order in which they became ready. As
+long as all ready entries have the same priority, `get` simply returns them in that order, so a queue that uses no
+priorities spends no time on them. When a second priority appears, the entries are additionally sorted into one group
+per priority, which the code calls a *priority class*. Forming the groups takes at most one step per entry. The groups
+are dropped when no ready entry is left.
 """
 
 from __future__ import annotations
@@ -135,10 +135,10 @@ class QueueState(Generic[T]):
         self._pending: dict[T, QueueEntry[T]] = {}  # items that were added again while being processed
         self._waiting: dict[T, _Wait[T]] = {}
         self._heap: list[tuple[float, int, _Wait[T]]] = []
-        # While `_classes` is empty, all ready entries have this priority.
+        # The priority that all ready entries share. It is valid only while they are not grouped in `_classes` below.
         self._only_priority = 0
-        # Once priorities differ, `_classes` also groups the ready entries by priority. Empty groups are removed.
-        # `_priorities` has the keys of `_classes` in ascending order.
+        # If the ready entries have different priorities, `_classes` is {priority: the ready entries that have it}. A
+        # priority without entries is removed. `_priorities` has the keys of `_classes` in ascending order.
         self._classes: dict[int, OrderedDict[T, QueueEntry[T]]] = {}
         self._priorities: list[int] = []
         self._order = 0
@@ -339,8 +339,8 @@ class QueueState(Generic[T]):
                 self._make_ready(_entry(wait.item, wait.priority, due))
             else:
                 self._add_rerun(running, wait.priority, due)
-        # Now that the due items have left the heap, most of the remaining heap entries might be stale. An entry is
-        # stale if its item was cancelled or rescheduled.
+        # When a delayed item is cancelled or rescheduled, its old entry stays in the heap. The loop above has removed
+        # valid entries, so the old entries might now be the majority. Clean them up if necessary.
         self._sweep_heap()
 
     # -- processing --------------------------------------------------------------------------------------------------
@@ -422,7 +422,8 @@ class QueueState(Generic[T]):
     def cancel(self, item: T, now: float) -> bool:
         """Remove `item` if it is ready, delayed, or queued to run again after `done`. Return True if it was removed."""
         if self._heap:
-            self._promote(now)  # handle due items first, so that `Statistics.adds` counts them even if cancelled
+            # If the delay of `item` has just ended, `Statistics.adds` must count the item before it is removed.
+            self._promote(now)
         if (entry := self._ready.pop(item, None)) is not None:
             if self._classes:
                 self._leave_class(entry)

@@ -26,8 +26,8 @@ def after_fork(owner: T, repair: Callable[[T], None]) -> None:
     Each owner has only one repair function, so a second registration replaces the first.
 
     :param owner: the object to repair. It must be fully initialized, because another thread may fork at any moment
-    :param repair: repairs the object in the child. The function must not acquire a lock inherited from the parent. It
-        also must not hold a reference to `owner`, or `owner` would never be freed, so do not pass a bound method
+    :param repair: repairs the object in the child. The function must not acquire a lock inherited from the parent. Do
+        not pass a bound method of `owner`, or any function that refers to `owner`, because `owner` would never be freed
     """
     _repairs[owner] = repair
 

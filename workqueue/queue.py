@@ -61,9 +61,9 @@ class WorkQueue(QueueShell[T]):
         """Block until an item is ready, and return it. Call `done` when you have processed the item.
 
         :param timeout: seconds to wait for an item; None waits without limit, and 0 or less does not wait
-        :raises ShutDown: the queue was shut down and no item is ready. Another worker might still be processing an item
-            that was added again. `get` does not wait for that item, because the other worker is expected to call `get`
-            after `done`
+        :raises ShutDown: the queue was shut down and no item is ready. An item can still become ready afterwards, if it
+            was added again while another worker was processing it. That worker is expected to fetch the item itself, by
+            calling `get` after `done`
         :raises GetTimeout: no item became ready in time
         """
         self._acquire()
@@ -122,8 +122,8 @@ class WorkQueue(QueueShell[T]):
                     raise GetTimeout(f"no item became ready in work queue {self.name!r} within {timeout} seconds")
                 self._sleep(now, until)
                 now = self._now()
-                # Look for an item even if the wait timed out. This thread might have been notified of a new item at the
-                # same moment, and no other thread would be woken for that item.
+                # Look for an item even if the wait timed out. Adding an item wakes only one thread. If that was this
+                # thread, just as its timeout expired, then leaving without the item would let the item lie unnoticed.
                 entry = self._core.take(now)
                 if entry is not None:
                     return entry
@@ -140,10 +140,11 @@ class WorkQueue(QueueShell[T]):
         try:
             self._clock.wait(self._available, None if until == math.inf else until - now)
         finally:
-            # `_woken` counts the threads that were notified but have not run yet. A wait can also end through its
-            # timeout or through the clock, so we cannot tell whether this thread was notified. We therefore assume that
-            # it was, as long as `_woken` is above 0. A wrong guess does no harm: the threads that really were notified
-            # are still about to run, and each of them wakes another thread if more items are ready.
+            # This thread has stopped waiting, so remove it from one of two counters. `_woken` counts the waiting
+            # threads that were notified, and `_getters` counts those that were not. We cannot tell which kind this
+            # thread is, because a timeout or a fake clock can end the wait too. So we guess "notified" whenever
+            # `_woken` is above 0. A wrong guess does no harm: the thread that really was notified is about to run, and
+            # it wakes another thread if more items are ready.
             if self._woken:
                 self._woken -= 1
             else:

@@ -120,7 +120,8 @@ class _Failures(Generic[T]):
             if now - self._items[oldest][1] <= self._idle_after:
                 return
             users = list(self._users)
-        # Ask the queues whether they still use the item. Do not hold our lock, because each queue takes its own lock.
+        # Ask the work queues whether the item is still queued or being processed. Each queue takes its own lock to
+        # answer, so ask without holding `self._lock`.
         used = any(in_use(oldest) for user in users if (in_use := user()) is not None)
         with self._lock:
             count, last_used = self._items.get(oldest, (0, now))

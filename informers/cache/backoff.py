@@ -4,9 +4,9 @@ The upper limit of the wait doubles with each failure, up to `cap`. Each wait is
 limit and the limit, so that the clients of a recovering server do not all retry at the same moment. The defaults are
 the same as in client-go's reflector: start at 0.8 s, double up to 30 s, and reset after two minutes without failures.
 
-There are two differences from client-go. First, the jitter never makes a wait exceed `cap`. Second, the backoff is also
-reset when requests have kept succeeding for a period that is longer than the most recent wait. The next outage then
-starts with short waits.
+There are two differences from client-go. First, the jitter never makes a wait exceed `cap`. Second, there is another
+way to reset the backoff, besides two minutes without failures: requests succeed for longer than the most recent wait.
+For example, if the most recent wait was 20 s and requests then succeed for 25 s, the next wait is short again.
 """
 
 from __future__ import annotations
@@ -73,9 +73,9 @@ class Backoff:
     def record_success(self, seconds: float) -> None:
         """Record that requests have kept succeeding for `seconds`, which may reset the backoff.
 
-        The backoff is reset only if `seconds` is longer than the most recent wait that `next` returned. This matters if
-        every connection succeeds at first but fails after a few seconds. The waits then keep growing until a wait
-        exceeds the lifetime of a connection.
+        The backoff is reset only if `seconds` is longer than the most recent wait that `next` returned. For example,
+        suppose that every connection is accepted but fails after 5 seconds. Once a wait exceeds 5 seconds, such a
+        short-lived connection does not reset the backoff, and the waits keep growing.
         """
         if seconds > self._last_wait:
             self._step = 0

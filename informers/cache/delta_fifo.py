@@ -119,17 +119,18 @@ class DeltaFIFO:
         self._condition = threading.Condition(threading.RLock())
         # Most keys have only one delta, which is stored without a list to save work for the garbage collector.
         self._items: _Entries = {}
-        # The keys, oldest first. Taking the keys from the front of the `_items` dict instead would take quadratic time.
+        # The keys, oldest first. The `_items` dict has the same order, but repeatedly removing the first key of a dict
+        # takes quadratic time, so the order is kept in this deque.
         self._queue: deque[ObjectKey] = deque()
         self._unlisted: set[str] = set(namespaces) or {""}
         self._by_namespace = bool(namespaces)
-        # How many keys must still be popped until all objects of the first `replace` call have been processed.
+        # The number of keys that must be popped before all objects of the first `replace` call have been processed.
         self._initial = 0
         self._processing = False
         self._interrupted = False
         self._closed = False
         self.overflows = 0
-        """How often a key had more than 1000 queued deltas. The queue may then have dropped intermediate changes."""
+        """How often one object had over 1000 queued deltas. Each time, the queue tries to drop the outdated deltas."""
 
     # ---- writing
 
@@ -169,7 +170,8 @@ class DeltaFIFO:
             return
         with self._condition:
             if not self._by_namespace and self._unlisted:
-                # As in client-go, if changes arrive before the first `replace`, `has_synced` does not wait for a list.
+                # `has_synced` normally returns False until `replace` has been called. As in client-go, that rule no
+                # longer applies once a change has been queued before the first `replace` call.
                 self._unlisted.clear()
             self._append_all(prepared)
             self._condition.notify_all()
@@ -276,8 +278,8 @@ class DeltaFIFO:
         with self._condition:
             self._wait(timeout)
             is_initial = not self.has_synced()
-            # The objects of the first `replace` call are the initial objects. End the batch after the last of them.
-            # Otherwise, later changes in the same batch would also be passed to `process` with `is_initial` set.
+            # `is_initial` tells `process` that the whole batch consists of objects from the first `replace` call. So
+            # end the batch at the last of those objects, and leave the later changes for the next batch.
             batch = self._take(min(limit, self._initial) if self._initial else limit)
             self._processing = True
             try:
@@ -367,7 +369,8 @@ class DeltaFIFO:
         if delta.type is not _DELETED or queued[-1].type is not _DELETED:
             queued.append(delta)
         elif isinstance(queued[-1].object, Tombstone):
-            # Two deletions in a row: keep the new one, because the queued tombstone might lack the final state.
+            # This deletion directly follows a queued tombstone, which is a deletion that was inferred from a list. Keep
+            # only the new deletion, because the tombstone might lack the object's final state.
             queued[-1] = delta
         if len(queued) > _MOST_DELTAS:
             self.overflows += 1
@@ -390,8 +393,8 @@ class DeltaFIFO:
         return self._known.get(key) if self._known is not None else None
 
     def _wait(self, timeout: float | None) -> None:
-        # `pop` holds the lock while it runs its `process` callback, so no other thread can get here during that time.
-        # If `_processing` is set, the callback itself must therefore have called `pop` again.
+        # `_processing` is True while `pop` runs its `process` callback. `pop` holds the lock during the callback, which
+        # keeps other threads out. So if `_processing` is True here, the callback itself has called `pop`.
         if self._processing:
             raise RuntimeError("process must not pop from its own queue")
         deadline = None if timeout is None else self._clock.now() + timeout
@@ -415,9 +418,9 @@ class DeltaFIFO:
 def _shorten(deltas: list[Delta]) -> None:
     """Shorten an overlong list of deltas for one key by dropping the changes that the last delta supersedes.
 
-    If an object was both created and deleted while its deltas were queued, shortening leaves only its deletion. The
-    preceding delta may also be a deletion, of an earlier object with the same key. In that case, the second deletion is
-    redundant and is dropped too.
+    For example, [add, update, delete] of one object becomes [delete]. The list may begin with the deletion of an
+    earlier object that had the same key, as in [delete, add, update, delete]. Shortening that list leaves two deletions
+    in a row. The second deletion is redundant, so it is dropped too.
     """
     last = deltas[-1]
     if not isinstance(last.object, Object) or not last.object.uid or last.type not in (*_CHANGES, _DELETED):

@@ -38,8 +38,10 @@ class Event(msgspec.Struct, frozen=True, gc=False):
     """One change to one object.
 
     An ADD has `new`, an UPDATE has `old` and `new`, and a DELETE has `old`. For a DELETE, `old` is the final state that
-    the server sent, or the last known state if `final_state_unknown` is set. A DELETE also has `held`, the object that
-    was in the cache before the deletion, which may differ from the final state.
+    the server sent, or the last known state if `final_state_unknown` is set.
+
+    The attribute `held` of a DELETE is the object as it was cached just before the deletion. The cached object may
+    differ from the final state that the server sent.
     """
 
     type: EventType

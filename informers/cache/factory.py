@@ -183,8 +183,8 @@ class SharedInformerFactory:
                 raise InformerStopped(f"cannot create an informer for {kind}: the factory was stopped")
             informer = self._make(key, transform, indexers)
             self._informers[key] = informer
-            # Once the factory's `catch_up` or `confirm` method has been called, all caches must be up to date. That
-            # includes the cache of an informer that is created afterwards.
+            # A call of the factory's `catch_up` or `confirm` method requires every cache to be at least as new as the
+            # server was at that call. The requirement covers informers that are created later, such as this informer.
             if self._must_be_current:
                 informer.catch_up()
             if self._started:

@@ -94,7 +94,8 @@ def classify(error: BaseException) -> Failure:
         return Failure(FailureKind.SCOPE, str(error))
     if not isinstance(error, ApiError | TransportError):
         return Failure(FailureKind.OTHER, describe_exception(error))
-    # A connection failure is not specific to one request, so its message leaves out the request's verb and resource.
+    # A connection failure affects all requests to the server. So the message of the `Failure` does not name the verb
+    # and resource of the request that happened to fail.
     message = redact(error.message if isinstance(error, TransportError) else str(error)) or type(error).__name__
     if isinstance(error, KindNotFoundError):
         return Failure(FailureKind.NOT_FOUND, message)

@@ -27,14 +27,14 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 OTHER_HANDLERS_TIMEOUT = 1.0
-"""The maximum wait, in seconds, for other handlers to finish when a handler stops the informer or removes a handler.
+"""How many seconds a handler waits for other handlers to finish, when it stops the informer or removes a handler.
 
-Without a limit, two handlers that wait for each other would deadlock.
+Without this limit, two handlers that remove each other at the same time would wait for each other forever.
 """
 
-# The maximum number of events that a handler thread takes from its queue at once. Events can be merged only while they
-# are in the queue. A handler can ask for early merging by setting a low queue limit (`max_pending`). The thread of such
-# a handler takes fewer events at once, so that more events stay in the queue.
+# The maximum number of events that a handler's thread takes from the handler's queue at once. The thread takes fewer
+# events if the handler has a low `max_pending`, the queue length above which events of the same object are merged. The
+# reason is that an event cannot be merged once it has been taken from the queue.
 _CHUNK = 64
 
 
@@ -78,9 +78,9 @@ class EventHandler:
             if before:
                 return Event(EventType.DELETE, event.old, None, event.reason, False, event.old)
             return Event(EventType.ADD, None, event.new, event.reason) if after else None
-        # For a deletion, apply the filter to `event.held`, the last state of the object that the handler saw. The final
-        # state that the server sent with the deletion might no longer match the filter. Filtering on the final state
-        # would then hide the deletion from a handler that has seen the object.
+        # For a deletion, apply the filter to the last state of the object that the handler saw (`event.held`). Do not
+        # use the final state that the server sent with the deletion. If the final state did not match the filter, a
+        # handler that knows the object would never learn that the object was deleted.
         shown = event.held if event.held is not None else event.object
         return event if self._accepts(shown) else None
 
@@ -348,8 +348,9 @@ class Delivery:
                     return
                 events = self._pending.take(self._chunk)
                 self._in_flight = len(events)
-                # `on_gap` tells the handler that it may have missed changes. The queue may merge events often while
-                # the handler is behind, so call `on_gap` only once, when the queue is empty.
+                # `_has_gap` means that the handler may have missed changes, which its `on_gap` callback must be told.
+                # For a slow handler, `_has_gap` is set each time that queued events are merged. To avoid many calls of
+                # `on_gap`, delay the call until the queue is empty.
                 if reports_gap := self._has_gap and not self._pending:
                     self._has_gap = False
             for event in events:

@@ -2,8 +2,9 @@
 
 The store is like client-go's thread-safe store, with two differences. First, an index function that raises never leaves
 the store partially changed. Either the exception is propagated before anything changes, or it is reported to a callback
-and the object is left out of that index. Second, each index remembers the index values of every object. So no stale
-entries remain even if an index function later returns different values for the same object.
+and the object is left out of that index. Second, each index remembers the values under which it has indexed an object,
+and uses these values to remove the object. Removal therefore works even if the index function has since started to
+return different values for the object.
 """
 
 from __future__ import annotations
@@ -57,7 +58,8 @@ class _Index:
     def __init__(self, name: str, fn: IndexFunction) -> None:
         self.name = name
         self.fn = fn
-        # The inner dicts are used as ordered sets. They are smaller than sets, and give lookups a stable order.
+        # `entries` maps an index value to a dict of object keys, which serves as an ordered set. A dict is smaller than
+        # a set, and makes lookups return the objects in a stable order.
         self.entries: defaultdict[str, dict[ObjectKey, None]] = defaultdict(dict)
         self.values: dict[ObjectKey, tuple[str, ...]] = {}
 

@@ -140,8 +140,9 @@ class Lister(Generic[ModelT]):
     def _find(self, key: ObjectKey) -> Object | None:
         self._before_read(key.namespace)
         obj = self._indexer.get(key)
-        # The key of a namespaced object must have a namespace, and the key of a cluster-scoped object must not. A key
-        # that breaks this rule never matches. Raise an error for it, because a controller would take None as "deleted".
+        # The key of a namespaced object must have a namespace, and the key of a cluster-scoped object must not. Raise
+        # an error for a key that breaks this rule, because such a key can never match. If the lookup returned None, a
+        # controller would conclude that the object was deleted.
         if obj is None and (namespaced := self._is_namespaced()) is not None:
             check_scope(key, "the object", namespaced=namespaced)
         return obj

@@ -42,8 +42,8 @@ def merge(first: Event, then: Event) -> Event | None:
             return Event(EventType.DELETE, then.old, None, reason, then.final_state_unknown, first.old)
         case EventType.DELETE, EventType.ADD:
             shown = first.old if first.held is None else first.held
-            # If the object reappeared unchanged, the two events cancel out. This can happen when the server stops
-            # serving the kind for a while.
+            # If the object was deleted and then added back unchanged, the two events cancel out. For example, objects
+            # disappear and come back when the server stops serving their kind for a while.
             return None if shown == then.new else Event(EventType.UPDATE, shown, then.new, reason)
         case _:
             return then
@@ -157,7 +157,7 @@ class Pending:
         self.coalesced += 1
         merged = merge(first, event)
         if merged is None:
-            self.coalesced += 1  # the two events cancel out, so count the first event too
+            self.coalesced += 1  # both events are removed, but the increment above has counted only one of them
             del self._merged[identity]
         else:
             self._merged[identity] = merged

@@ -23,8 +23,8 @@ def apply_deltas(
     Returns the object to cache (None if it was deleted), and the number of deltas that were dropped because they were
     not newer than the cached object ("time travel").
 
-    `is_initial` is True while the informer's first list is being processed. The events for the objects of that list
-    then get `Reason.INITIAL`. Changes that arrived on the watch in the meantime do not get that reason.
+    `is_initial` is True while the informer's first list is being processed. An object from that list produces an event
+    with `Reason.INITIAL`. A change that came from the watch never gets that reason, even if `is_initial` is True.
     """
     dropped, events_before = 0, len(events)
     for delta in deltas:

@@ -40,8 +40,8 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 _INITIAL_EVENTS_END = "k8s.io/initial-events-end"
-# How many seconds `Reflector.catch_up` gives a new watch to deliver the changes that the reflector has missed. After
-# that time, the reflector lists all objects again.
+# After a call of `Reflector.catch_up`, the reflector may open a new watch to receive the changes that it has missed. If
+# the changes do not arrive within this many seconds, the reflector gives up on the watch and lists all objects.
 _REPLAY_SECONDS = 0.25
 
 
@@ -246,8 +246,8 @@ class Reflector:
     def listed_as_of(self) -> float:
         """The `time.monotonic` time at which the reflector requested its most recent consistent list.
 
-        A consistent list is requested without a resourceVersion, and returns the server's latest state. A list counts
-        only once the sink reflects its contents. The value is -inf before the first such list.
+        A consistent list is requested without a resourceVersion, and returns the server's latest state. The value is
+        updated only after the sink has the listed objects. It is -inf before the first consistent list.
         """
         return self._listed_as_of
 
@@ -357,14 +357,18 @@ class Reflector:
             self._core.on_unconfirmed()
 
     def _confirm(self) -> str | None:
-        """Try to confirm that the sink is up to date by comparing object versions, which is cheaper than a full list.
+        """Check whether the sink is up to date, without fetching whole objects from the source.
 
-        If the object versions in the sink differ from those in the source, the sink has missed changes. If a full list
-        would then need more than one page, this method briefly opens a watch to receive the missed changes. Returns the
-        source's current resourceVersion if the sink is up to date, and otherwise None.
+        This method lists only the uid and resourceVersion of each object, and compares them with the objects in the
+        sink. A difference means that the sink has missed changes. If all objects fit into one page of a list, listing
+        them is cheap, so the method leaves that to the caller. With more objects, the method briefly opens a watch to
+        receive only the missed changes.
 
-        Simply waiting until the watch reaches the source's current resourceVersion would not work. If the watched
-        objects do not change, the watch receives no events and never reaches that version.
+        Returns the source's current resourceVersion if the sink is up to date in the end, and otherwise None.
+
+        The comparison is needed because the resourceVersion of the watch cannot show that the sink is up to date.
+        Writes to unrelated objects raise the source's resourceVersion, but the watch receives no events for them. So a
+        watch that has missed nothing might never reach the source's resourceVersion.
         """
         known: Callable[[], Versions] | None = getattr(self._sink, "versions", None)
         if known is None or self._core.phase is not Phase.WATCHING:
@@ -388,7 +392,8 @@ class Reflector:
 
     def _begin_list(self, version: str) -> None:
         self._collected, self._kept = {}, set()
-        # Only a list without a resourceVersion is guaranteed to include every change that was made before the request.
+        # Remember the time of the request, for `listed_as_of`, only if the list is requested without a resourceVersion.
+        # Only such a list is guaranteed to include every change that was made before the request.
         if not version:
             self._list_requested_at = time.monotonic()
 
@@ -563,8 +568,8 @@ class Reflector:
         now = self._clock.now()
         ends = kind == "BOOKMARK" and obj.annotations.get(_INITIAL_EVENTS_END) == "true"
         verdict = self._core.on_event(now, kind, obj.resource_version, initial_events_end=ends)
-        # After a bookmark, the watch may get a shorter idle timeout. Wake up the thread that closes idle watches, so
-        # that the thread sees the new timeout.
+        # A bookmark event may shorten the time that the watch is allowed to stay silent. Wake up the thread that closes
+        # silent watches, so that the thread uses the new time limit.
         if kind == "BOOKMARK":
             with self._condition:
                 self._condition.notify_all()

@@ -159,15 +159,16 @@ class ReflectorCore:
         self._just_listed = False
         # The open stream
         self._collecting = False
-        # If a watch starts from version "" or "0", the server first sends a synthetic ADDED event for each existing
-        # object. The versions of these events are not in order, so a watch cannot be resumed from them. This flag is
-        # True until the synthetic events have ended.
+        # True while the watch is sending synthetic ADDED events. If a watch starts from version "" or "0", the server
+        # first sends such an event for each existing object. These events are not sorted by resourceVersion, so their
+        # versions cannot be used to resume the watch later.
         self._synthetic = False
         self._received = 0
         self._opened_version = ""
         self._short_watches = 0
         self._last_activity = 0.0
-        # When the reflector's objects were last known to be up to date, saved at the moment when a relist begins.
+        # The value of the property `current_at` while no watch is running: the last time at which the reflector's
+        # objects were known to be up to date. It is saved when the reflector gives up on a watch in order to list.
         self._current_at: float | None = None
         self._last_initial = 0.0
         self._longest_gap = 0.0
@@ -200,9 +201,9 @@ class ReflectorCore:
         else:
             self.phase = Phase.LISTING
             version = self._snapshot_version()
-            # Request pages only if the list request has no resourceVersion. The API server can answer a request with a
-            # resourceVersion from its watch cache. If such a request had a page size, the server would either ignore
-            # the page size or bypass the watch cache.
+            # Set a page size only for a list request without a resourceVersion. A request with a resourceVersion is
+            # meant to be answered cheaply, from the API server's watch cache. A page size does not help with such a
+            # request: the server either ignores the page size, or reads from etcd in order to honor it.
             paged = version == _CONSISTENT and self._config.page_size > 0 and not self._unpaged
             self._requested = RequestList(
                 resource_version=version if self._continue is None else "",
@@ -283,9 +284,10 @@ class ReflectorCore:
     def may_resume(self, now: float, latest: str) -> bool:
         """Report the server's current resourceVersion, and return whether the watch can be resumed.
 
-        After a restore from a backup, the server's resourceVersion may be older than the last one that the reflector
-        saw. In that case, the result is False and the next step is a list. The watch itself would not reveal the
-        problem: an API server accepts a version that it has not reached yet, and sends no events until it gets there.
+        If etcd was restored from a backup, the server's resourceVersion may be older than the last version that the
+        reflector saw. In that case, the result is False and the next step is a list. This check is needed because
+        resuming the watch causes no error. An API server accepts a watch from a version that it has not reached yet,
+        and sends no events until it reaches that version.
         """
         if not is_older(latest, self.version):
             return True
@@ -426,8 +428,9 @@ class ReflectorCore:
         if not self._received:
             self._relist(now, failure or Failure(FailureKind.SHORT, "the watch ended immediately without any event"))
             return
-        # The watch ended quickly, but it delivered events, so the version is valid and no new list is needed. To avoid
-        # reconnecting in a tight loop, back off if the version did not advance or if watches keep ending quickly.
+        # The watch ended quickly. It did deliver events, which shows that the server accepts our resourceVersion, so no
+        # new list is needed. To avoid reconnecting in a tight loop, wait before the next watch in two cases: the events
+        # did not advance the resourceVersion, or more than three watches in a row ended quickly.
         self._short_watches += 1
         if self.version == self._opened_version or self._short_watches > 3:
             self._pause(now, failure or Failure(FailureKind.SHORT, "the watch ended almost immediately"))
@@ -533,8 +536,9 @@ class ReflectorCore:
             self._unavailable = True
             self._pause_for(now, failure, failure.retry_after or 0.0)
         elif kind is FailureKind.FORBIDDEN and not established:
-            # RBAC might allow "list" but not "watch", so try a normal list instead of streaming the list through a
-            # watch. If "watch" is forbidden, the watch that follows the list fails too, and that 403 is reported.
+            # The server answered 403 to the watch request that was meant to stream the list. RBAC might allow "list"
+            # but not "watch", so try a normal list. Do not report this 403. If "watch" really is forbidden, the watch
+            # after the normal list gets its own 403, and the reflector reports that error.
             self._list_instead(self.failure)
         elif established:
             self._initial_cut(now, True, failure)
@@ -548,15 +552,16 @@ class ReflectorCore:
     def _on_watch_error(self, now: float, failure: Failure, established: bool) -> None:
         kind = failure.kind
         if established:
-            # A non-transient failure leads to a new list, which is expensive and must not be repeated in quick
-            # succession. So after such a failure, the backoff is reset only if the watch lasted a long time: longer
-            # than the sum of the previous backoff delay and the maximum delay (`backoff.cap`).
+            # A watch that stayed open for longer than the last backoff delay normally resets the backoff. After a
+            # non-transient failure, a reset is riskier: the next request is a full list, which is expensive and must
+            # not be repeated quickly. So in that case, the watch must have stayed open `backoff.cap` seconds longer.
             lasted = self._watch_duration(now)
             self._backoff.record_success(lasted if kind.is_transient else lasted - self._config.backoff.cap)
         if kind is FailureKind.EXPIRED:
-            # A 410 is normal after the server has restarted and lost its history, so list again immediately. However,
-            # the server might answer every watch with 410. To avoid listing in a tight loop, wait first if the previous
-            # list was recent and the backoff has already counted a failure.
+            # The watch failed with 410 (resourceVersion too old), so a new list is needed. A single 410 is normal after
+            # a server restart, and the list is requested immediately. But a server that answers every watch with 410
+            # would cause lists in a tight loop. So wait before the list if the previous list was recent and this is not
+            # the first failure.
             self._relist(now, failure, at_once=not self._listed_recently(now) or not self._backoff.failures)
         elif kind is FailureKind.TOO_LARGE:
             self._unavailable = True
@@ -580,10 +585,10 @@ class ReflectorCore:
             self._pause(now, failure)
 
     def _pause(self, now: float, failure: Failure | None, *, cap: float | None = None) -> None:
-        # While a CRD is missing, the server answers 404, and the backoff delay is limited to `_not_found_cap` seconds.
-        # After the CRD is installed, the server answers 503 until the CRD is established. Apply the same low limit to
-        # those 503s. Each 404 has raised the failure count, so with the normal limit, the first 503 would cause a long
-        # wait just before the kind becomes available.
+        # While a CRD is missing, the server answers 404. The wait is limited to `_not_found_cap` seconds, so that the
+        # reflector soon notices when the CRD is installed. Between the installation and the moment when the CRD is
+        # established, the server answers 503. These 503s get the same low limit. Without the limit, the first 503 would
+        # cause a long wait, because the backoff has counted all the earlier 404s as failures.
         self._missing |= failure is not None and failure.kind is FailureKind.NOT_FOUND
         if failure is not None and self._missing and failure.kind in (FailureKind.NOT_FOUND, FailureKind.UNAVAILABLE):
             cap = self._config._not_found_cap

@@ -54,7 +54,9 @@ from informers.support.arguments import checked
 from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay, validate_time_limit
 from workqueue.fork import after_fork
 
-_SILENT_SECONDS = 2.0  # `confirm` gives up if changes are missing and the watch delivers nothing for this long
+# `SharedInformer.confirm` waits for the watch to deliver the changes that the cache lacks. It gives up if the watch
+# delivers nothing for this many seconds.
+_SILENT_SECONDS = 2.0
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
@@ -158,9 +160,9 @@ class SharedInformer:
         self._synced_namespaces: set[str | None] = set()
         self._behind: frozenset[str | None] = frozenset()  # the namespaces for which `catch_up` has not completed yet
         self._behind_since = -math.inf
-        # A snapshot of when each reflector last listed its objects, and of how often the queue has overflowed. If any
-        # of these values changes, the method `_check_gaps` tells the handlers that they may have missed changes, and
-        # takes a new snapshot.
+        # The time of each reflector's last list, and the queue's overflow count, as `_check_gaps` last saw them. A new
+        # list or an overflow can skip intermediate states of objects. So when one of these values changes,
+        # `_check_gaps` tells the handlers that they may have missed changes.
         self._last_gap: object = ({}, 0)
         self.lister = Lister(self._indexer, self._before_read, self._is_namespaced)
         # `_lock` is held while a batch of changes is applied and queued for the handlers, and while a handler is added.
@@ -389,9 +391,9 @@ class SharedInformer:
     def catch_up(self) -> None:
         """Make the cache at least as new as the server's current state, even if a watch is silent. Does not block.
 
-        Until the cache has caught up, `is_current` returns False and `wait_for_sync` blocks. The informer fetches only
-        the metadata of the objects, compares it with the cache, and opens new watches. It lists the full objects again
-        only if the cache is out of date and a watch cannot deliver the missing changes.
+        Until the cache has caught up, `is_current` returns False and `wait_for_sync` blocks. To catch up, the informer
+        lists only the metadata of the objects, compares the metadata with the cache, and opens new watches. If the
+        cache is out of date and a watch does not supply the missing changes, the informer lists the full objects.
         """
         with self._lock:
             self._behind_since = time.monotonic()
@@ -418,11 +420,13 @@ class SharedInformer:
     def _confirm_source(self, reflector: Reflector, sink: QueueSink) -> bool:
         before = sink.version
         versions, version = reflector.list_versions() or ({}, "")
-        # A list that is older than the cache confirms nothing: etcd might have been restored from a backup.
+        # If the list's resourceVersion is older than the cache's, etcd might have been restored from a backup. The
+        # cache could then hold objects that the server has lost, so it cannot be confirmed as up to date.
         if not is_numeric_version(version) or is_older(version, before):
             return False
-        # A watch delivers changes in order. Once it has reached the highest resourceVersion of any listed object, it
-        # has delivered the listed state of every object. Only deletions can still be missing.
+        # `newest` is the highest resourceVersion among the listed objects. A watch delivers changes in order, so a
+        # watch that has reached `newest` has delivered every listed object. Deleted objects are not in the list, and
+        # their deletions may come after `newest`. `is_done` therefore checks separately that they have left the cache.
         newest = max((each for _, each in versions.values()), key=lambda each: (len(each), each), default=before)
         deleted: list[Object] | None = None
 
@@ -535,8 +539,10 @@ class SharedInformer:
             cached = self._indexer.get(key)
             if cached is not None and cached.uid == uid and has_reached(cached.resource_version, version):
                 return True
-            # The reflector has queued every change up to the resourceVersion `sink.version`. If the queue is empty
-            # after that version was read, all of these changes are in the cache. So read the version first.
+            # The cache does not have the object. Check whether the cache has received all changes up to the write.
+            # `sink.version` is the resourceVersion up to which changes have been queued, and an empty queue means that
+            # the queued changes are in the cache. Read the version before checking the queue. In the opposite order,
+            # the version could include a change that was queued after the check.
             passed = sink.version
             return has_reached(passed, version) and not len(self._fifo)
 
@@ -569,8 +575,9 @@ class SharedInformer:
     def has_listed_since(self, moment: float, namespace: str = "") -> bool:
         """Return whether the informer requested the server's latest state after `moment`, and has cached the result.
 
-        If so, there is no point in waiting for a write that was made before `moment`. Either the cache already reflects
-        the write, or the server has lost the write because etcd was restored from a backup.
+        A result of True means that the caller can stop waiting for the cache to show a write that was made before
+        `moment`. The list included every such write. If the cache does not reflect the write by now, the server has
+        lost the write, because etcd was restored from a backup.
 
         :param moment: a result of `time.monotonic`
         :param namespace: the namespace to check, if the informer lists each namespace separately
@@ -607,8 +614,8 @@ class SharedInformer:
         return sink
 
     def _permanent_failure(self) -> str:
-        # Skip a reflector that has completed its list and has no `catch_up` in progress. The objects that it has listed
-        # will reach the cache even if the following watch fails.
+        # Ignore the failure of a reflector that has completed its list, unless `catch_up` is waiting for that
+        # reflector. The listed objects are already queued, so the cache will sync even if the reflector's watch fails.
         failures = [each.failure for name, each in self._reflectors.items() if not each.listed or name in self._behind]
         permanent = [failure for failure in failures if failure is not None and failure.kind.is_permanent]
         handled = FailureKind.SCOPE if self._cluster_source is not None else None
@@ -745,8 +752,8 @@ class SharedInformer:
         reflectors = self._reflectors.items()
         listed = {namespace: each.listed_as_of for namespace, each in reflectors if each.listed_as_of > -math.inf}
         gap = listed, self._fifo.overflows
-        # The time of each reflector's last list was read above, before the queue is checked. If the queue is empty now,
-        # those lists have therefore been applied to the cache.
+        # Continue only if the queue is empty, which shows that the lists in `listed` have been applied to the cache.
+        # `listed` must be built before the queue is checked, so that it cannot include a list that was queued later.
         if (gap == self._last_gap and not self._behind) or len(self._fifo):
             return
         with self._lock:
@@ -762,8 +769,8 @@ class SharedInformer:
             return
         if not self._fifo.has_synced():
             listed = [namespace for namespace, sink in self._sinks.items() if namespace and sink.listed]
-            # The namespaces whose objects have been queued are collected above, before the queue is checked. If the
-            # queue is empty now, the objects of those namespaces are therefore in the cache.
+            # `listed` has the namespaces whose first list has been queued. If the queue is empty, those lists are in
+            # the cache. `listed` is built before the queue is checked, so it cannot include a list queued after that.
             if listed and not len(self._fifo):
                 self._synced_namespaces.update(listed)
             return

@@ -138,7 +138,8 @@ class QueueSink:
         if self.covers(key):
             return
         if not key.namespace:
-            # A cluster-scoped kind cannot be watched per namespace. Each namespace's reflector would list all objects,
-            # but would look for deleted objects only in its own namespace, and so would miss deletions.
+            # The object is cluster-scoped, but this sink is for one namespace. After each list, the queue looks for
+            # deleted objects only among the cached objects of that namespace. A cluster-scoped object is in no
+            # namespace, so the queue would never detect its deletion.
             raise ValueError(f"{key} is cluster-scoped: create the informer with namespace=None")
         raise ValueError(f"the source for namespace {self._namespace} returned {key}")

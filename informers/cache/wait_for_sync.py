@@ -73,8 +73,8 @@ def _wait_for_all(informers: Sequence[Syncing], timeout: float) -> list[tuple[Sy
         except SyncError as error:
             failures.append((informer, error))
             if not isinstance(error, SyncTimeout):
-                # This informer cannot sync, so waiting for all informers has failed. Check the remaining informers
-                # without waiting for them.
+                # The error is not a timeout, so this informer will never sync and the whole wait has failed. Do not
+                # wait for the remaining informers, but only check whether they have synced.
                 deadline = Deadline(0.0)
     return failures
 
@@ -105,8 +105,9 @@ class ChangeSignal:
 
     def notify(self) -> None:
         """Make waiting threads check their predicates again. Call this after changing the state that they check."""
-        # Reading `_waiters` without the lock is safe. A waiting thread increments the counter before it checks its
-        # predicate, so that thread either sees the change or is notified.
+        # `_waiters` is read without the lock, so this method can miss a thread that is just starting to wait. That is
+        # safe. The thread checks its predicate only after it has incremented `_waiters`, so it sees the state that our
+        # caller has already changed.
         if self._waiters:
             with self._condition:
                 self._condition.notify_all()

@@ -72,8 +72,8 @@ def model_builder(cls: type[S]) -> Callable[[dict[str, Any]], S] | None:
     # Create the official client's models with `from_dict`. Unlike `model_validate`, `from_dict` skips unknown fields.
     if hasattr(cls, "openapi_types"):
         return getattr(cls, "from_dict", lambda data: _deserialize(cls, data))
-    # Validate other pydantic models from JSON instead of a dict. Times and enums are strings in the data, and a strict
-    # model accepts such strings only when it validates JSON.
+    # For any other pydantic model, encode the data as JSON and let the model parse that JSON. The data has strings for
+    # times and enums. A model in pydantic's strict mode accepts such strings in JSON, but rejects them in a dict.
     if validate := getattr(cls, "model_validate_json", None):
         return lambda data: validate(msgspec.json.encode(data))
     return None

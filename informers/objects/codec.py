@@ -40,7 +40,8 @@ class Codec:
         after_fork(self, Codec._after_fork)
 
     def _after_fork(self) -> None:
-        # The compressor has an internal lock, which another thread may have held at the time of the fork.
+        # Create a new compressor in the child process. The inherited compressor has an internal lock. If another thread
+        # was holding that lock during the fork, the lock would never be released in the child.
         self._compress = zstd.ZstdCompressor(_LEVEL, zstd_dict=self._dictionary).compress
 
     @classmethod
@@ -51,12 +52,12 @@ class Codec:
         """
         if zstd is None:
             return None
-        # The content of the zstd dictionary is made of example objects, and is cut off after `_MOST_BYTES` bytes. Put
-        # the smallest examples first, so that one large example cannot fill the whole dictionary.
+        # The zstd dictionary contains the JSON of sample objects (`examples`), cut off after `_MOST_BYTES` bytes. Put
+        # the smallest objects first, so that one large object cannot fill the whole dictionary.
         examples = sorted(examples, key=len)
         content = b"".join(examples[::2])[:_MOST_BYTES]
-        # Half of the examples form the content of the dictionary. zstd trains its entropy tables on the remaining
-        # examples. These tables encode the bytes of an object that have no match in the dictionary.
+        # `content` uses every second sample object. The other sample objects are used to train zstd's entropy tables,
+        # with which zstd encodes the parts of an object that it does not find in the dictionary.
         try:
             return cls(zstd.finalize_dict(zstd.ZstdDict(content, is_raw=True), examples[1::2], 2 * _MOST_BYTES, _LEVEL))
         except (zstd.ZstdError, ValueError):
@@ -76,5 +77,5 @@ class Codec:
 
 
 def is_json(data: bytes) -> bool:
-    """Return whether `data` is an uncompressed JSON object. A zstd frame never begins with a brace."""
+    """Return whether `data` is an uncompressed JSON object. Data that zstd has compressed never begins with "{"."""
     return data[0] == _BRACE

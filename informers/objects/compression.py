@@ -23,8 +23,8 @@ from workqueue.fork import after_fork
 
 Compress = Callable[[Sequence[Object]], None]
 
-# How many bytes of the newest objects stay uncompressed. With a higher limit, objects would have left the CPU caches
-# by the time they are compressed, and compressing them would take longer.
+# The most recently received objects stay uncompressed, up to this many bytes in total. The limit is low so that an
+# object is compressed soon, while its JSON is in the CPU's caches. Compressing the object later would be slower.
 _NEWEST = 1 << 20
 # The objects of a kind are compressed only after they add up to this many bytes. With less data, the memory savings
 # would be too small to justify the memory that a zstd dictionary takes.

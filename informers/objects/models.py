@@ -52,8 +52,8 @@ OBJECT = Rule(
 ObjectLike: TypeAlias = Annotated[Mapping[str, Any] | Model, OBJECT]
 """A Kubernetes object in any form: an `Object`, an instance of a model class, or a dict."""
 
-# The server requires six fractional digits in the timestamp fields below. However, JSON encoders omit the fractional
-# digits if a time falls on a whole second.
+# The timestamp fields, by kind, in which the server requires exactly six fractional digits. `to_json` reformats these
+# fields, because JSON encoders omit the fractional digits if a time falls on a whole second.
 _MICRO_TIMES = {
     "Event": ["eventTime", "series.lastObservedTime"],
     "Lease": ["spec.acquireTime", "spec.renewTime"],
@@ -190,8 +190,8 @@ def to_json(model: object) -> dict[str, Any]:
             fields[name] = format_micro_time(micros)
     if data.get("status") == {} and _omits_empty_status(cast(Any, type(model))):
         del data["status"]
-    # If the class attribute `api_version` of a dataclass has a type annotation, it is encoded like any other field.
-    # Remove that key, because Kubernetes knows only "apiVersion".
+    # A dataclass may declare its API version as ``api_version: str = ...``. The annotation makes the attribute a field,
+    # so the JSON gets the key "api_version". Remove that key, because Kubernetes knows only "apiVersion".
     data.pop("api_version", None)
     return data | {"apiVersion": data.get("apiVersion") or api_version, "kind": data.get("kind") or kind}
 
@@ -199,8 +199,8 @@ def to_json(model: object) -> dict[str, Any]:
 def _omits_empty_status(cls: type[Any]) -> bool:
     """Return whether `cls` is a struct with `omit_defaults` whose status field has a default factory.
 
-    The factory creates an empty status. msgspec does not recognize that status as the default value, and therefore
-    encodes it despite `omit_defaults`.
+    Such a struct gets an empty status from the factory if the caller sets no status. `omit_defaults` should leave that
+    status out of the JSON, but msgspec does not recognize the factory's result as a default. So `to_json` removes it.
     """
     return (
         issubclass(cls, msgspec.Struct)

@@ -439,9 +439,10 @@ def build(
 ) -> Object:
     """Create an object from its undecoded fields. The caller must not use `fields` afterwards.
 
-    Unless `managed_fields` is set, metadata.managedFields is removed. To remove it, the metadata must be split into its
-    fields, which costs a copy of the JSON. `drop_kind` removes kind and apiVersion from the JSON. That option is meant
-    for PartialObjectMetadata responses, in which kind and apiVersion do not name the object's real kind.
+    Unless `managed_fields` is set, metadata.managedFields is removed, which costs one extra copy of the metadata.
+
+    `drop_kind` removes kind and apiVersion from the JSON. Use that option for the response to a metadata-only request,
+    in which the kind is "PartialObjectMetadata" and not the object's real kind.
 
     Raises KeyError if there is no metadata, and msgspec.MsgspecError if the metadata cannot be decoded.
     """
@@ -465,8 +466,9 @@ def build(
 def share_key(obj: Object, old: Object) -> None:
     """Save memory by making `obj` reuse the key instance of `old`. Call this when `obj` replaces `old` in a cache.
 
-    A dict keeps its original key instance when a value is replaced. Without sharing, the dict and `obj` would each hold
-    their own copy of the key.
+    The cache is a dict whose keys are `ObjectKey` instances. Assigning a new value to an existing key leaves the old
+    `ObjectKey` instance in the dict. Without this function, memory would hold two equal keys: the old instance in the
+    dict, and a new instance in `obj`.
     """
     if obj.key == old.key:
         force_setattr(obj, "key", old.key)

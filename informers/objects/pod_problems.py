@@ -85,9 +85,9 @@ def last_exit(container: Mapping[str, Any]) -> str:
 def _crash(pod: Object, container: Mapping[str, Any]) -> tuple[str, str] | None:
     """Return (reason, message) if a container has failed, or has exited although it should keep running.
 
-    In a crash loop, the container alternates between the states "terminated" and "waiting". The message should stay the
-    same in both states. So for a terminated container that has been restarted before, this function returns the
-    CrashLoopBackOff message that `find_problem` returns for a waiting container.
+    A container that keeps crashing alternates between the states "terminated" and "waiting". While the container is
+    waiting, `find_problem` reports CrashLoopBackOff. This function handles the state "terminated", and reports
+    CrashLoopBackOff too if the container has been restarted before. So the message does not change with the state.
     """
     ended = (container.get("state") or {}).get("terminated")
     if not ended:

@@ -17,8 +17,8 @@ def is_numeric_version(version: str) -> bool:
 
 
 def _order(version: str) -> tuple[int, str]:
-    # Versions are compared by length and then as text. A server could send a number with thousands of digits, which
-    # int() would reject.
+    # Compare the numbers first by their number of digits and then as text. `int()` is not used, because it rejects a
+    # number with thousands of digits, and a server could send such a resourceVersion.
     digits = version.lstrip("0")
     return len(digits), digits
 

@@ -13,8 +13,8 @@ from workqueue.fork import after_fork
 
 decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 
-# A `FieldCache` limits the number of objects as well as the size of their JSON, because the decoded metadata of a small
-# object takes several times as much memory as its JSON.
+# The maximum number of objects in a `FieldCache`. Limiting the total size of their JSON is not enough. The decoded
+# metadata of a small object takes several times as much memory as its JSON, so many small objects would use too much.
 _MAX_OBJECTS = 256
 
 

@@ -28,8 +28,8 @@ def keep_unknown_fields(stored: Any, before: Any, after: Any, path: str = "") ->
     :param before: `stored` after it was decoded into a model and encoded again
     :param after: the JSON of the changed model
     :param path: the path of these values within the object, for the error message
-    :raises ValueError: a list item with unknown fields has no recognizable counterpart in `after`, so it is unclear
-        whether the item was changed or removed
+    :raises ValueError: a list item in `stored` has unknown fields, and cannot be matched to any item in `after`. The
+        caller may have edited the item or removed it, so it is unclear whether the unknown fields must be kept
     """
     match stored, before, after:
         case dict(), dict(), dict():
@@ -54,7 +54,8 @@ def apply_changes(stored: Any, before: Any, after: Any, path: str = "") -> Any:
     if before == after and type(before) is type(after):
         return stored
     if isinstance(after, dict) and isinstance(before, dict | None) and isinstance(stored, dict | None):
-        stored, before = stored or {}, before or {}  # a model may omit an empty map, or add one that was not stored
+        # Treat a missing map as empty. A model may omit an empty map, or add a map that the stored object lacks.
+        stored, before = stored or {}, before or {}
         merged = {key: value for key, value in stored.items() if key in after or key not in before}
         for key, value in after.items():
             if key not in before or before[key] != value or type(before[key]) is not type(value):

@@ -192,8 +192,8 @@ class EventBroadcaster:
         with suppress(queue.Empty):
             while True:
                 events.append(self._queue.get_nowait())
-        # A None in the queue wakes the thread that writes events. The loop above may have removed a None before that
-        # thread saw it, so queue a new None.
+        # The thread that writes events may be blocked on the queue, and `stop` queues a None to wake it up. The loop
+        # above may have removed that None before the thread saw it, so queue another None.
         self._queue.put(None)
         return [event for event in events if event is not None]
 
@@ -252,7 +252,7 @@ class EventBroadcaster:
 
     def _report(self, write: Write, error: InformersError) -> None:
         self._count("failed")
-        # A namespace that is being deleted accepts no new events; this is expected.
+        # A namespace that is being deleted rejects new events. That failure is expected, so log it only at DEBUG level.
         ending = isinstance(error, ForbiddenError) and error.has_cause("NamespaceTerminating")
         level = logging.DEBUG if ending else logging.WARNING
         _log.log(level, "could not write event %s/%s: %s", write.namespace, write.name, error)

@@ -162,8 +162,9 @@ class Client:
     def from_api_client(cls, api_client: ApiClient, **options: Unpack[ClientOptions]) -> Self:
         """Create a client from the configuration of an official Kubernetes client, which is not modified.
 
-        The new client opens its own connections. It reloads only the certificate files, because it does not know where
-        the other settings came from. The token is refreshed by the refresh hook in ``api_client.configuration``.
+        The new client opens its own connections. It rereads the certificate files, but no other settings, because
+        `api_client` does not say which file they came from. To refresh the token, the new client calls the refresh hook
+        in ``api_client.configuration``.
 
         When the official client loads a kubeconfig, it discards the namespace and the impersonation fields (``as`` and
         so on). The requests of the new client therefore run with the permissions of the authenticated user. To
@@ -373,8 +374,8 @@ class Client:
         :raises ApiError: the server does not serve the path. The error has status 404, but is not a NotFoundError
         :raises ValueError: `path` does not begin with a slash
         """
-        # Reject a full URL. If the client uses a proxy, a full URL could name the proxy itself as the target. The
-        # request and its credentials would then go to the proxy instead of the API server.
+        # Reject a `path` that is a full URL. An HTTP proxy takes the destination of a request from such a URL. If the
+        # URL named the proxy's own address, the proxy would receive the credentials that are meant for the API server.
         if not path.startswith("/"):
             raise ValueError(f"path: expected a slash at the start, as in '/version', got {redact_url(path)!r}")
         return self._backend.raw(
@@ -393,11 +394,11 @@ class Client:
 
         :param wrapper: a function that takes the backend of this client and returns the backend for the new client
         """
-        # Check `wrapper` by hand. This method is called in every reconcile, and the `checked` decorator would inspect
-        # the signature of `wrapper` each time.
+        # Check the type of `wrapper` without the `@checked` decorator, for speed. This method is called in every
+        # reconcile, and the decorator would inspect the signature of `wrapper` on each call.
         expect(callable(wrapper), "wrapper", "a function of (Backend)", wrapper)
-        # Create the new client without calling `__init__`. The constructor would create new caches instead of sharing
-        # those of this client, and the constructor of a subclass may take other arguments.
+        # Create the new client without calling `__init__`, for two reasons. The new client must share this client's
+        # caches, but `__init__` creates new caches. And the `__init__` of a subclass may take different arguments.
         client = Client.__new__(Client)
         client._backend = not_coroutine(wrapper(self._backend), "wrapper")
         client._timeout, client._managed_fields = self._timeout, self._managed_fields

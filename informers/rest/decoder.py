@@ -229,9 +229,9 @@ class ObjectDecoder:
     def _decode(self, raw: bytes | msgspec.Raw) -> Object:
         """Decode one object.
 
-        If this decoder drops managedFields, decoding succeeds even if the managedFields are nested too deeply to parse.
-        This matters because any user with write access to an object of any kind can give the object such deeply nested
-        managedFields. If decoding failed, that user could hide the object from controllers.
+        Any user who may write an object can give it managedFields that are nested too deeply for msgspec to parse. If
+        that made decoding fail, the user could hide the object from controllers. So unless this decoder must keep
+        managedFields, it cuts them out with a non-recursive parser and decodes the rest of the object.
         """
         try:
             return self._build(_decode_fields(raw))

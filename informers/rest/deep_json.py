@@ -11,8 +11,9 @@ from collections.abc import Iterator
 
 import msgspec
 
-# The pattern below also matches a JSON string that has no closing quote, up to the end of the data. Otherwise, the
-# regex search would start again at each quote inside that string, which would take quadratic time.
+# This pattern matches a JSON string, a bracket or a comma. A string without a closing quote matches up to the end of
+# the data. If such a string did not match, the search would restart at each escaped quote inside the string and scan to
+# the end each time, which takes quadratic time.
 _TOKEN = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*(?:"|\\?\Z)|[][{},]', re.DOTALL)
 _FIELD = re.compile(rb'\s*("[^"\\]*(?:\\.[^"\\]*)*")\s*:(.*)', re.DOTALL)
 _decode_name = msgspec.json.Decoder(str).decode

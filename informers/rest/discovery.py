@@ -190,8 +190,9 @@ class Discovery:
             document = msgspec.json.decode(body, type=type)
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
             raise MalformedResponseError(f"{path}: the response is not a discovery document: {error}") from error
-        # All fields are optional, so an unrelated JSON object decodes to an empty document. Reject an empty document,
-        # because we would otherwise conclude that the server serves nothing.
+        # A response that is JSON but not a discovery document decodes without an error, because all fields of the
+        # document are optional. The result is an empty document. Reject it, so that we do not mistake such a response
+        # for a server that serves no resources.
         if document == type():
             raise MalformedResponseError(f"{path}: the response is not a discovery document: it is empty")
         return document

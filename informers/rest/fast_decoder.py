@@ -5,8 +5,9 @@ and one to copy it without managedFields. A `Shape` knows the field names in adv
 namespace, uid and resourceVersion, and keeps everything else as undecoded JSON. The object is then encoded again,
 without the fields that are to be dropped, such as managedFields.
 
-If any object in a page or event does not fit the shape, the whole page or event is rejected. The caller then uses the
-slower code in `decoder.py`, and creates a new shape that includes the new field names. Shapes are immutable.
+If any object in a page or event has a field that the `Shape` does not know, decoding the whole page or event fails. The
+caller falls back to the slower code in `decoder.py`, and creates a new `Shape` that includes the new field names. A
+`Shape` is immutable.
 """
 
 from __future__ import annotations
@@ -118,10 +119,10 @@ class Shape:
         self.event: Callable[[bytes | bytearray | memoryview], EventOf] = msgspec.json.Decoder(event).decode
 
     def with_fields(self, fields: Iterable[str]) -> Shape:
-        """Return a shape that also accepts these fields.
+        """Return a `Shape` that can decode the top-level field names in `fields`, in addition to the known names.
 
-        Return `self` if it already accepts them, or if the new shape would have too many fields. Names that need
-        escaping in JSON are not supported, so objects with such names always go through the slower decoder.
+        Return `self` if all names are already known, or if there would be more than `_MOST_FIELDS` names. A name that
+        needs escaping in JSON is never added, so an object with such a field always goes through the slower decoder.
         """
         combined = self.fields.union(filter(_can_be_named, fields))
         if combined == self.fields or len(combined) > _MOST_FIELDS:

@@ -117,9 +117,9 @@ class HttpBackend:
         the status alone proves nothing. We conclude that an object does not exist only if the response names the
         object. We conclude that a kind does not exist only if discovery confirms its absence.
 
-        A request for a subresource is a special case. If a custom resource lacks that subresource, the 404 names the
-        object even though the object exists. So before we report a missing object, we also check that discovery lists
-        the subresource.
+        A request for a subresource, such as status, is a special case. If a CRD does not enable the subresource, the
+        server answers with a 404 that names the object, although the object exists. So after such a request, we report
+        the object as missing only if discovery lists the subresource.
         """
         if _names_object(error) and _serves(request.info, request.subresource):
             return error

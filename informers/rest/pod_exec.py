@@ -1,8 +1,8 @@
 """Runs a command in a container, over the WebSocket protocol of client-go's ``remotecommand``.
 
 The transport sends the handshake like any other request, so the client's TLS settings, proxy, credentials and deadline
-apply. The library wsproto reads and writes the frames. The first byte of a message says which channel the message
-belongs to, such as stdout.
+apply. The library wsproto encodes and decodes the WebSocket messages. The first byte of a message says which channel
+the message belongs to, such as stdout.
 """
 
 from __future__ import annotations

@@ -482,9 +482,10 @@ class Resource(Generic[ModelT]):
         :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises ConflictError: the object has changed
         :raises NotFoundError: the object does not exist
-        :raises ValueError: `obj` lacks its name, namespace or resourceVersion. Also raised if `obj` is a model and the
-            fields that its class does not declare cannot be preserved. That happens if a stored list item has such
-            fields, and this method cannot tell whether the caller changed the item or removed it
+        :raises ValueError: `obj` lacks its name, namespace or resourceVersion. The error is also raised if `obj` is a
+            model, and an item of a stored list has fields that the model class does not declare, but cannot be matched
+            to any item in `obj`. The caller may have edited the item or removed it, so it is unclear whether to keep
+            the undeclared fields
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
@@ -574,9 +575,9 @@ class Resource(Generic[ModelT]):
         query = write_options(dry_run, field_manager, field_validation)
         if force:
             query["force"] = "true"
-        # If a model has a creationTimestamp, the model was read from the server. When the server's object was decoded,
-        # the fields that the model class does not declare were dropped. Restore those fields, so that the apply request
-        # does not omit them.
+        # A model with a creationTimestamp was read from the server. Decoding it dropped the fields that the model class
+        # does not declare. Add those fields back, because server-side apply removes the fields that a field manager
+        # owns but leaves out of its request.
         if not isinstance(obj, Mapping) and metadata_of(manifest).get("creationTimestamp"):
             manifest = self._complete(manifest, type(obj), key, subresource, deadline)
         body = apply_body_of(manifest, info, subresource)
@@ -707,9 +708,9 @@ class Resource(Generic[ModelT]):
         content_type: str = "application/json",
     ) -> Request:
         info = self.info(timeout=deadline.left())
-        # A whole object may be passed as `key`. Before a write, check that this object has the resource's kind. A child
-        # object often has the same name as its owner. Without the check, a caller that passed the owner by mistake
-        # would get no error.
+        # `key` may be a whole object. Before a write, check that the object has the kind of this resource. For example,
+        # a Deployment and its Service often have the same name. Without the check, passing the Deployment to `delete`
+        # of the Service resource would delete the Service without any error.
         if verb != "get" and not isinstance(key, str | tuple) and kind_name(key) not in ("", info.kind):
             raise ValueError(f"key: expected a key or a {info.kind}, got a {kind_name(key)}")
         key = as_key(key)

@@ -14,10 +14,11 @@ from informers.transport.exchange import Cancellation
 _PACE = 64 << 10
 """The minimum download rate for a list, in bytes per second.
 
-The size of a list is not known in advance, so a fixed timeout would cut off large lists. Instead, the deadline is
-extended by one second for each `_PACE` bytes received. A list that arrives more slowly can time out. This is intended:
-such a slow connection is of no use to a cache, and a server that sends a byte now and then must not block the cache
-forever.
+The size of a list response is not known in advance, so a fixed timeout would cut off large lists. To avoid that, the
+request's deadline is extended by one second for each `_PACE` bytes received.
+
+A list that arrives more slowly than `_PACE` can time out, which is intended. Such a slow connection is of no use to a
+cache. Without a minimum rate, a server that sends a byte now and then could block the cache forever.
 """
 _METADATA_PAGE = 2000
 
@@ -25,9 +26,9 @@ _METADATA_PAGE = 2000
 class ResourceListWatch(ListWatch):
     """Lists and watches a resource. Created by `Resource.list_watch`.
 
-    The `timeout` of a list request is not a limit for the total time, as it is in `Resource.list`. Instead, each 64 KiB
-    received extends the deadline by one second. A large list therefore does not time out while it keeps arriving, but a
-    stalled list does.
+    The deadline of a list request starts at `timeout` seconds, and each 64 KiB received extends it by one second. A
+    large list therefore does not time out while it keeps arriving, but a stalled list does. This differs from
+    `Resource.list`, where `timeout` limits the total time.
 
     :param read: `Resource.list`, with the namespace and selectors already bound
     :param open_watch: `Resource.watch`, with the namespace and selectors already bound
@@ -92,12 +93,12 @@ class ResourceListWatch(ListWatch):
             )
 
     def latest_version(self, *, timeout: float | None = None) -> str:
-        """See `ListWatch.latest_version`. Sends a consistent list request for the metadata of one object."""
+        """See `ListWatch.latest_version`. Lists the metadata of at most one object, at the latest resourceVersion."""
         with self._cancel_scope(self._cancellation):
             return self._read(limit=1, metadata_only=True, timeout=timeout).resource_version
 
     def versions(self, *, timeout: float | None = None) -> tuple[Versions, str] | None:
-        """See `ListWatch.versions`. Sends a consistent list request that fetches only the metadata of the objects."""
+        """See `ListWatch.versions`. Lists only the metadata of the objects, at the latest resourceVersion."""
         found: Versions = {}
         token, version = None, ""
         with self._cancel_scope(self._cancellation):

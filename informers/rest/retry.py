@@ -40,8 +40,9 @@ def retry_on_conflict(
 ) -> Any:
     """Call `fn` until it raises no conflict, and return its result, like client-go's ``retry.RetryOnConflict``.
 
-    A conflict is a `ConflictError`, or the ``ApiException`` that the official client raises for the same response. The
-    status 409 with the reason AlreadyExists is not a conflict, because another attempt would fail in the same way.
+    A conflict is a `ConflictError`, or the ``ApiException`` that the official Kubernetes client raises for the same
+    response. An AlreadyExists error has the same HTTP status as a conflict (409). It is not retried, because another
+    attempt would fail in the same way.
 
     If `fn` is async or returns an awaitable, this function returns a coroutine: ``await retry_on_conflict(write)``.
     The delays then do not block the event loop.

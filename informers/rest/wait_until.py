@@ -23,7 +23,8 @@ class ObjectWait:
     """The state of one call to `Resource.wait_until`.
 
     The parameters `read` and `open_watch` are the methods `Resource.list` and `Resource.watch`, with a field selector
-    for the object's name already bound. The parameter `remaining` is the method `Backend.remaining`.
+    for the object's name already bound. The parameter `remaining` is the method `Backend.remaining`, which returns the
+    seconds until the client's deadline, if there is one.
     """
 
     def __init__(
@@ -53,8 +54,8 @@ class ObjectWait:
         retries = 0
         while True:
             try:
-                # List again before each watch instead of resuming from the last resourceVersion. That version
-                # might be invalid if the server has been restored to an older state in the meantime.
+                # Start each watch from a fresh list. Resuming from the resourceVersion of the previous watch is not
+                # safe: if the server has been restored from a backup in the meantime, that version might be invalid.
                 while (version := self._read_state()) is not None:
                     retries = 0
                     if self._follow(version):

@@ -50,7 +50,7 @@ class Lines:
         self._parts.append(first)
         self._size += len(first)
         if self._size > _LONGEST_LINE:
-            self._parts.clear()  # otherwise the traceback of the error would keep the huge line in memory
+            self._parts.clear()  # free the huge line, which the traceback of the error below would keep in memory
             raise ValueError(f"a line is longer than {_LONGEST_LINE} bytes")
         if not newline:
             return []
@@ -74,14 +74,16 @@ class HttpWatchStream(WatchStream):
     Reading raises these errors:
 
     - ApiError for an ERROR event.
-    - TransportError if the connection is lost, or if the watch is still open 30 s after the server should have ended
-      it. The constructor's parameter `seconds` says when the server should end the watch.
+    - TransportError if the connection is lost, or if the watch is overdue. The server is expected to end the watch
+      after the constructor's parameter `seconds`. A watch that is still open 30 seconds later is overdue.
     - MalformedResponseError if the response violates HTTP. Events that arrived together with the invalid part are lost.
 
     An invalid event is logged and skipped. The attribute `unreadable` counts the skipped events, and `last_unreadable`
     describes the latest skipped event. The attribute `unreadable_keys` collects the keys of the objects in skipped
-    events, if those keys can be read. An invalid DELETED event is not skipped but raises MalformedResponseError,
-    because only a new list request can show which object is gone.
+    events, if those keys can be read.
+
+    An invalid DELETED event is never skipped, because the deleted object would stay in the cache forever. Such an event
+    raises MalformedResponseError. The caller must list the objects to find out which object is gone.
     """
 
     def __init__(
@@ -155,7 +157,7 @@ class HttpWatchStream(WatchStream):
                 except Exception as error:
                     if not found:
                         raise
-                    self._raised = error  # the stream is closed, but the events before the error are valid
+                    self._raised = error  # return the valid events first; the next call raises this error
                     break
                 if event is not None:
                     found.append(event)

@@ -1,4 +1,8 @@
-"""The `checked` decorator of `workqueue.arguments`, set up so that its errors show no credentials or Secret data."""
+"""The decorator `checked`, which checks the types of a function's arguments.
+
+The checks are implemented in `workqueue.arguments`. This module configures them so that their error messages show no
+credentials or Secret data.
+"""
 
 from informers.redaction import brief_repr
 from workqueue.arguments import Checker

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 _OWN_PACKAGES = ("workqueue", "informers", "leaderelection", "qrm", "pysedna")
-# Maps optional packages to the pip extras that install them. Users import these packages in their own code.
+# Maps optional packages that users import in their own code to the pip extras that install these packages.
 _FOR_USERS = {"lightkube": "models", "kubernetes": "kubernetes"}
 
 

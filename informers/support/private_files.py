@@ -1,8 +1,10 @@
 """Files that other users of the machine can neither read nor replace: state, keys and kubeconfigs.
 
-As with OpenSSH's `StrictModes`, a file counts as safe only if every directory and symbolic link on its path is safe
-too. If they all pass the check, no other user can redirect the path afterwards. The file can then safely be opened
-later, even by another program. Nothing is checked on Windows, which has access control lists instead of file modes.
+A file counts as safe if no other user can change the file, or any directory or symbolic link on its path. OpenSSH's
+`StrictModes` has the same rule. Once a path has passed this check, no other user can make the path point to a different
+file. So the file can safely be opened at any later time, even by another program.
+
+Nothing is checked on Windows, which has access control lists instead of file modes.
 """
 
 from __future__ import annotations
@@ -48,7 +50,8 @@ def _check(path: Path, status: os.stat_result, *, is_parent: bool) -> None:
     if sys.platform == "win32":
         return
     user = os.geteuid()
-    # The owner of "/" is trusted too, because inside a user namespace the host's root user has a uid other than 0.
+    # Trust the current user, root, and the owner of "/". Inside a user namespace, the files of the host's root user
+    # appear under a uid other than 0. The owner of "/" tells us that uid.
     if status.st_uid not in (user, 0, os.stat("/").st_uid):
         raise PermissionError(errno.EACCES, f"{path} belongs to user {status.st_uid}, and not to {user}")
     if stat.S_ISLNK(status.st_mode) or (is_parent and status.st_mode & stat.S_ISVTX):
@@ -60,8 +63,8 @@ def _check(path: Path, status: os.stat_result, *, is_parent: bool) -> None:
 def _is_private_group(group: int) -> bool:
     """Return whether `group` is root's group or the group that is named after the current user.
 
-    A file that such a group can write to still counts as safe. Systems that give each user a private group use the
-    umask 002, so files there are group-writable by default.
+    Many systems create one group per user, with that user as its only member. These systems make new files
+    group-writable by default (umask 002). That gives no other user access, so such a file counts as safe.
     """
     if sys.platform == "win32":
         return False

@@ -59,8 +59,8 @@ def url_template(path: str) -> str | None:
 def start_request_span(method: str, server: str, path: str, attempt: int) -> RequestSpan | None:
     """Start the span of one attempt of a request, as a child of the current span. `attempt` counts from 1.
 
-    Returns None if there is no current span. This keeps background requests, such as the watches of caches and the
-    renewals of a Lease, from starting traces of their own.
+    If there is no current span, no span is started and the result is None. Background requests, such as the watches of
+    caches and the renewals of a Lease, have no current span, so they do not create traces.
     """
     if (tracer := configured_tracer()) is None:
         return None

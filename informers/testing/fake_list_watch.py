@@ -1,9 +1,10 @@
 """`FakeListWatch`: an in-memory source for list and watch, which can simulate the faults of a real API server.
 
-Use it to test informers and code that is built on them. The source keeps every version since the last compaction. It
-pages lists, resumes watches and streams initial lists. A test can make it lose its history, drop or stall watches, fail
-requests at any time, or simulate a `Fault`. It uses no threads and no sockets, and it measures the timeouts of watches
-with the given clock.
+Use `FakeListWatch` to test informers and code that is built on them. It keeps a history of all writes, until the test
+calls `FakeListWatch.compact`. It supports paginated lists, watches that resume from a resourceVersion, and watches that
+begin by sending the existing objects. A test can drop or stall watches, make requests fail, or simulate a `Fault`.
+
+`FakeListWatch` uses no threads and no sockets. It measures the timeouts of watches with the clock that the test passes.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ Items = Sequence[Revision]
 class _Faults:
     compacted: int = 0
     stalled: bool = False
-    lagging_at: int | None = None  # the version at which the lagging server is stuck; see Fault.REORDER
+    lagging_at: int | None = None  # during Fault.REORDER, the newest resourceVersion that the simulated server has
     empty: int = 0
     errors: dict[str, deque[Exception]] = field(default_factory=lambda: {"list": deque(), "watch": deque()})
 
@@ -60,11 +61,12 @@ class Fault(Enum):
     DUPLICATE = "duplicate"
     """Open watches deliver every event twice from now on."""
     REORDER = "reorder of connections"
-    """New requests are answered by a lagging server, whose data is no longer updated.
+    """New requests are answered by a lagging server, which does not see the writes made after this fault began.
 
-    The lagging server may return lists that are older than the requested version. It rejects a watch that starts from a
-    version that the server does not have. Its watches deliver the events of later writes only after the test calls
-    `FakeListWatch.recover`. A list without a resourceVersion still returns the latest state.
+    A list from the lagging server may be older than the resourceVersion that the client asked for. Only a list request
+    without a resourceVersion returns the latest state. The lagging server rejects a watch that starts from a version
+    newer than its data. Other new watches are accepted, but receive the events of the missed writes only after the test
+    calls `FakeListWatch.recover`.
     """
     EMPTY = "empty 200"
     """The next request succeeds with an empty response: a watch that ends immediately, or a list without a body."""
@@ -156,7 +158,11 @@ class FakeListWatch(ListWatch):
     # ---- faults
 
     def compact(self) -> None:
-        """Remove the history. After that, unfinished paged lists and watches from older versions fail with 410."""
+        """Discard the history of writes, as an etcd compaction does.
+
+        A request that needs the discarded history fails with status 410. This affects the next page of a list that
+        began earlier, and a watch from an older resourceVersion.
+        """
         with self._condition:
             self._faults.compacted = self._version
             self._log.compact()
@@ -316,8 +322,8 @@ class FakeListWatch(ListWatch):
     def _answered_at(self, version: str | None, *, list_: bool) -> int:
         """Return the resourceVersion that the simulated server has reached when it answers a request for `version`.
 
-        With `Fault.REORDER`, the server lags behind the latest write. Even then, a request without a version gets the
-        latest version.
+        The result is normally the version of the latest write. During `Fault.REORDER`, the result is the older version
+        at which the server stopped seeing writes. A request without a version always gets the latest version.
         """
         lagging = self._faults.lagging_at
         if lagging is None or not version or lagging < self._faults.compacted:

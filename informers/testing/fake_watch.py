@@ -20,9 +20,11 @@ _SLOW = 1.0
 class FakeWatch(WatchStream):
     """One open watch of a `FakeListWatch`.
 
-    The methods in the section "for the source" are called by the `FakeListWatch`, which must hold the lock of the
-    constructor's argument `condition` during the call. The callback `stalled` returns whether events are currently held
-    back. The callback `on_end` is called when the watch has ended.
+    The `FakeListWatch` supplies events and faults through the methods from `push` to `end`. It must hold the lock of
+    `condition` while it calls these methods.
+
+    :param stalled: returns whether the test has paused the delivery of events with `FakeListWatch.stall`
+    :param on_end: called when the watch has ended
     """
 
     def __init__(
@@ -54,7 +56,7 @@ class FakeWatch(WatchStream):
         self._ended = False
         self._closed = False
 
-    # ---- for the source
+    # ---- called by the FakeListWatch
 
     def push(self, event: WatchEvent) -> None:
         """Queue an event."""
@@ -80,18 +82,18 @@ class FakeWatch(WatchStream):
             self.unreadable_keys.add(key)
 
     def hold(self) -> None:
-        """Hold back all further writes until `catch_up`, to simulate a server whose data is no longer updated."""
+        """Buffer the events of all further writes until `catch_up` is called, to simulate a server that lags behind."""
         self._held = deque()
 
     def catch_up(self) -> None:
-        """Deliver the writes that `hold` kept back, and stop delaying and duplicating events."""
+        """Deliver the events buffered since `hold` was called, and end `Fault.SLOW` and `Fault.DUPLICATE`."""
         self.twice = self.slow = False
         held, self._held = self._held, None
         for write in held or ():
             self.push_write(write)
 
     def compacted(self) -> None:
-        """Handle a compaction: expire the watch if it has undelivered events. An up-to-date watch continues."""
+        """End the watch with a 410 error if it has undelivered events. Called when the write history is discarded."""
         if self._events or self._held:
             self.expire()
 
@@ -110,7 +112,7 @@ class FakeWatch(WatchStream):
             self._ended = True
             self._error = error
 
-    # ---- for the reader
+    # ---- called by the code that reads the events
 
     def __next__(self) -> WatchEvent:
         with self._condition:

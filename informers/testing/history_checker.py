@@ -1,8 +1,9 @@
 """`HistoryChecker`: checks that an informer delivers a valid sequence of events, and that its cache matches the server.
 
-A `HistoryChecker` is an event handler. It uses the earlier events of an object to decide which events may follow. The
-rules for the order of events hold regardless of how the server and the network behave. So the checker needs no list of
-expected events, and can be used in any test that injects faults.
+A `HistoryChecker` is an event handler. It uses the earlier events of an object to decide which events may follow. For
+example, an update must not come before the object's add event. An informer must follow these rules however the server
+and the network behave. So the checker needs no list of expected events, and can be used in any test that injects
+faults.
 """
 
 from __future__ import annotations
@@ -25,13 +26,18 @@ _POLL_INTERVAL = 0.05
 class HistoryChecker:
     """A handler (``on_event=HistoryChecker()``) that detects impossible sequences of events. Thread-safe.
 
-    For each uid, the checker expects an add, then any number of updates, then a delete. In each update, the old object
-    must be the object that was delivered last, and the version must increase, except that a resync repeats the same
-    object. No event may follow a delete that was observed on the watch. Only one object per key may exist at a time.
+    For each uid, the checker expects an add event, then any number of updates, then a delete event. It also checks
+    these rules:
 
-    A delete event that has `final_state_unknown` set carries the object's last known state. The checker appends that
-    state to its list `unknown_deletes`. The object might still exist, so the checker allows a later add event for the
-    same object. Such a sequence occurs, for example, if the API server did not serve the object's kind for a while.
+    - The old object of an update must be the object that the previous event delivered.
+    - An update must increase the resourceVersion. The exception is a resync, which delivers the same object again.
+    - After the watch has reported that an object was deleted, no more events may follow for that object.
+    - Only one object per key may exist at a time.
+
+    If an object vanishes without a DELETED event on the watch, the informer sends a delete event that has
+    `final_state_unknown` set. The checker appends the object of such an event to its list `unknown_deletes`. The object
+    might not really have been deleted: for example, the API server might have stopped serving its kind for a while. So
+    the checker allows a later add event for the same object.
 
     The handler never raises. It collects the violations in the list `wrong`.
 
@@ -181,7 +187,7 @@ def _all(source: ListWatch, timeout: float) -> Iterable[Object]:
 
 
 def _differences(held: Mapping[ObjectKey, Object], expected: Iterable[Object]) -> list[str]:
-    """Describe how `held` differs from the expected objects. At most ten differences are listed."""
+    """Describe up to ten differences between the actual objects (`held`) and the expected objects."""
     there = {obj.key: obj for obj in expected}
     found = [f"{_at(obj)} is missing" for key, obj in there.items() if key not in held]
     found += [f"{_at(obj)} is unexpected" for key, obj in held.items() if key not in there]

@@ -117,9 +117,9 @@ def make_endpoint(
     headers = {"Authorization": header(authorization)} if authorization else {}
     reload = time.monotonic() + _RELOAD_SECONDS
     expires = reload if expires is None else min(reload, expires)
-    # A connection pool loads the system's certificate authorities only once, but the system can update them while the
-    # settings in `server` stay the same. If the client relies on these authorities and TLS has failed, create a new
-    # pool to load the authorities again.
+    # A connection pool loads the system's certificate authorities once, when the pool is created. If the system updates
+    # its authorities later, the pool's copy is outdated, which can cause TLS errors. So after a TLS error, a client
+    # that relies on the system's authorities gets a new pool, even if its settings have not changed.
     outdated = server.certificates.authority is None and isinstance(failure, TlsError)
     if previous is not None and previous.settings == server and not outdated:
         return replace(previous, headers=lambda: headers, expires=expires)

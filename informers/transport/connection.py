@@ -1,10 +1,14 @@
 """`Connection`: a socket with its TLS sessions. A connection can keep receiving while a send is unfinished.
 
-A blocking send could deadlock in two situations. First, a server might answer before it has read the whole request, and
-then stop reading. Second, a command in a container stops reading its input if nobody reads its output. To avoid both
-deadlocks, the method `send` never blocks, and queues whatever the socket does not accept at once. The method `receive`
-sends the queued bytes while it waits for data. Each wait ends at the deadline of the current request, which is stored
-in the request's `Exchange` object.
+A blocking send could deadlock in two situations:
+
+- A server answers before it has read the whole request, and then stops reading.
+- A command in a container stops reading its input, because it is waiting for us to read its output.
+
+In both situations, the send would wait forever while there is data that we should be receiving. So the method `send`
+never blocks, and queues whatever the socket does not accept at once. The method `receive` sends the queued bytes while
+it waits for data. Each wait ends at the deadline of the current request, which is stored in the request's `Exchange`
+object.
 """
 
 from __future__ import annotations
@@ -111,7 +115,8 @@ class Connection:
                 data = self.socket.recv(size)
             except BlockingIOError:
                 data = None
-            # An abort shuts down the socket, so `recv` returns b"", which could be mistaken for the end of a body.
+            # Another thread can abort the request by shutting down the socket, which makes `recv` return b"". Raise an
+            # error in that case, so that the caller does not mistake the abort for the normal end of the response.
             if exchange.aborted:
                 raise ConnectionAbortedError(errno.ECONNABORTED, "the request was aborted")
             if self._unsent:
@@ -126,8 +131,8 @@ class Connection:
         except BlockingIOError:
             pass
         except ConnectionError:
-            # Do not raise yet. The server might have sent a response or a TLS alert that explains why it closed the
-            # connection, and `receive` can still read that explanation.
+            # The server has closed the connection. Before that, it might have sent a response or a TLS alert that
+            # explains why. Do not raise an error here, so that `receive` gets the chance to read that explanation.
             self._has_failed_to_send = True
             self._unsent.clear()
 
@@ -140,6 +145,6 @@ def _wait(sock: socket.socket, seconds: float | None, *, for_writing: bool) -> b
     seconds = _LONGEST_WAIT if seconds is None or seconds > _LONGEST_WAIT else seconds
     if sys.platform == "win32":
         return any(select.select([sock], [sock] if for_writing else [], [], seconds))
-    poll = select.poll()  # except on Windows, `select` fails for file descriptors of 1,024 and above
+    poll = select.poll()  # on Unix, `select.select` fails for file descriptors of 1,024 and above
     poll.register(sock, select.POLLIN | select.POLLOUT if for_writing else select.POLLIN)
     return bool(poll.poll(1000 * seconds))

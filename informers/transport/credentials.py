@@ -20,13 +20,16 @@ from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
 _PAUSE = 5.0
-"""The seconds to wait before the next reload, if the last reload failed or requests still fail after it."""
+"""The minimum number of seconds between two reloads that are caused by failures.
+
+The pause applies after a reload that failed, and between two reloads for failed requests with the same type of error.
+"""
 _RELOAD_WAIT = 1.0
 """Seconds that a request waits for a scheduled configuration reload before it continues with the old configuration.
 
-One second is enough to read configuration files. A credential plugin can take a minute to run, but the plugin is
-started up to a minute before the old credential expires. A request that stops waiting can therefore usually still use
-the old credential.
+One second is enough to read configuration files. A credential plugin can take up to a minute to run, so a request might
+stop waiting before the new credential is ready. That is usually harmless: the plugin is started up to a minute before
+the old credential expires, so the request can use the old credential.
 """
 
 
@@ -124,12 +127,13 @@ class Credentials:
                 self._not_before[type(failure)] = again
         if endpoint.pool is not before.pool:
             _log.info("the client configuration has changed; new connections use the new address and certificates")
-            # Reset the old pool instead of closing it, because another thread may be about to use it.
+            # Another thread may be about to send a request through the old pool, so the pool must stay usable.
+            # `reset` discards the pool's existing connections, but leaves the pool open.
             before.pool.reset()
         loading.done.set()
 
     def _log(self, error: ConfigError | None) -> None:
-        """Log an error once, not each time that loading is retried."""
+        """Log the error of a reload, unless the previous reload failed with the same message."""
         message = "" if error is None else str(error)
         if message and message != self._logged:
             _log.warning("cannot reload the client configuration, using the old one: %s", message)

@@ -131,8 +131,9 @@ class Dialer:
                 return self._connect(exchange, context)
             except ssl.SSLCertVerificationError as error:
                 errors.append(error)
-        # A failed check of the certificate's signature only means that we tried the wrong certificate authority. Any
-        # other error says more about why the connection failed, so prefer to raise one of the other errors.
+        # Every TLS context has failed, so choose one of the errors to raise. A context that trusts the wrong
+        # certificate authority always reports a bad signature, which tells the user little. Prefer any other error,
+        # such as an expired certificate.
         raise next((error for error in errors if error.verify_code != _SIGNATURE_FAILURE), errors[0])
 
     def _connect(self, exchange: Exchange, context: ssl.SSLContext | None) -> Connection:

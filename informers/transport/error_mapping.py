@@ -103,8 +103,8 @@ def _classify(chain: list[BaseException], exchange: Exchange) -> tuple[type[Tran
 def _is_client_rejected(chain: list[BaseException]) -> bool:
     """Return whether the server rejected the client's certificate.
 
-    With TLS 1.3, the client learns of the rejection only after it has sent the request. The server has not read that
-    request, so a write cannot have been applied.
+    With TLS 1.3, the client learns of the rejection only after it has sent its request. A request that was sent might
+    normally have taken effect. After a rejected certificate it cannot have, because the server never reads the request.
     """
     reasons = [cause.reason or "" for cause in chain if isinstance(cause, ssl.SSLError)]
     return any("_ALERT_" in reason and ("CERTIFICATE" in reason or "UNKNOWN_CA" in reason) for reason in reasons)

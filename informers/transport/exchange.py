@@ -1,8 +1,9 @@
 """`Exchange`: the state and the deadline of one request. `Cancellation` aborts requests from another thread.
 
-If each socket read had its own timeout, a server that sends a byte now and then could keep a request alive forever. To
-prevent that, a request has a single deadline, which applies whenever the request waits. An exchange also records how
-far the request has progressed, so that an error can say at which stage the request failed.
+A request has a single deadline, which covers connecting, sending and receiving. A separate timeout for each socket read
+would not be enough, because a server that sends a byte now and then could keep the request alive forever.
+
+An `Exchange` records how far its request has progressed, so that an error can say at which stage the request failed.
 """
 
 from __future__ import annotations
@@ -122,8 +123,8 @@ class Cancellation:
     def discard(self, exchange: Exchange) -> None:
         """Remove a request from the group that `cancel` aborts.
 
-        This method is called when the request has ended, or when its response has become an open stream, such as a
-        watch. The reader of a stream is responsible for closing it.
+        This method is called when the request has ended. For a streaming request, such as a watch, it is called as soon
+        as the stream is open. From then on, the code that reads the stream is responsible for closing it.
         """
         exchange.pace = None
         with self._lock:

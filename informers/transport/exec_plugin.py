@@ -124,8 +124,8 @@ def _run(plugin: ExecConfig, cluster: Mapping[str, Any] | None, directory: Path)
     interactive = plugin.interactive_mode != "Never" and os.isatty(0)
     if plugin.interactive_mode == "Always" and not interactive:
         raise ConfigError(f"{where}: interactiveMode is Always, but standard input is not a terminal")
-    # Find the executable on the $PATH of this process. `subprocess` would instead search the $PATH in the environment
-    # that is passed to the plugin.
+    # Look up the executable here, on the $PATH of this process. The kubeconfig can set a different $PATH for the
+    # plugin, and `subprocess` would search that $PATH if it had to do the lookup.
     command = os.path.normpath(directory / plugin.command) if os.path.dirname(plugin.command) else plugin.command
     if (executable := shutil.which(command)) is None:
         raise ConfigError(f"{where}: executable not found{f' ({plugin.install_hint})' if plugin.install_hint else ''}")

@@ -1,7 +1,8 @@
 """Decompresses responses with bounded memory. No I/O.
 
-An API server compresses responses of more than 128 KiB. Since Kubernetes 1.37 it also compresses watches that begin
-with a list, as a sequence of gzip members (RFC 1952, section 2.2).
+An API server compresses responses of more than 128 KiB. Since Kubernetes 1.37, it also compresses watches that begin by
+sending the existing objects. Such a watch consists of several complete gzip streams, one after the other. RFC 1952
+(section 2.2) calls these streams "members".
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ class Gunzip:
         self._input: deque[bytes | memoryview] = deque()
         self._member = zlib.decompressobj(_GZIP_FORMAT)
         self.incomplete = False
-        """Whether decompression has stopped in the middle of a gzip member."""
+        """Whether a gzip stream has begun, but its end has not been decompressed yet."""
 
     def feed(self, *pieces: bytes) -> None:
         """Add compressed bytes."""

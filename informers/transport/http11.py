@@ -1,8 +1,11 @@
 """The messages of HTTP/1.1 (RFC 9112): `encode_request` and `ResponseParser`. No I/O.
 
-httptools does the parsing. This module adds three things that a client needs. It skips interim responses, and it limits
-the size of the headers. It also finds the end of a response in two cases that httptools cannot decide: when the request
-method rules out a body, and when the body ends because the connection closes.
+The library httptools does the parsing. This module adds three things that a client needs:
+
+- It skips interim responses, such as 100 Continue.
+- It limits the size of the headers.
+- It detects the end of a response in two cases in which httptools cannot. One is a response that has no body because of
+  the request's method, such as HEAD. The other is a body that the server ends by closing the connection.
 """
 
 from __future__ import annotations
@@ -69,7 +72,8 @@ class ResponseParser:
         self._headers: dict[bytes, bytes] = {}
         self._pieces: list[bytes] = []
         self._bytes_without_body = 0
-        # httptools calls `on_body` for each event of a watch. A built-in method is faster than a Python function.
+        # httptools calls `on_body` for each piece of the body, which in a watch means once per event. To make these
+        # frequent calls fast, `on_body` is the list's built-in `append` and not a method written in Python.
         self.on_body = self._pieces.append
         self._parser = httptools.HttpResponseParser(self)
         # The options below accept responses that deviate from the HTTP standard in ways that Go's HTTP client
@@ -115,7 +119,7 @@ class ResponseParser:
         pieces = self._pieces[:]
         self._pieces.clear()
         if self.is_complete:
-            del self._parser  # break the reference cycle with the parser, which only the garbage collector could free
+            del self._parser  # the parser refers back to this object; break the cycle so that both are freed promptly
             return [] if self._has_no_body() else pieces
         self._bytes_without_body = 0 if pieces else self._bytes_without_body + len(data)
         if self._bytes_without_body > _MAX_HEADER_BYTES:

@@ -62,7 +62,8 @@ class KubeconfigSource:
         try:
             return self._load(previous, failure)
         except ConfigError as error:
-            # Chain the new error to the cause of `error`, so that the traceback shows one ConfigError instead of two.
+            # The new error repeats the message of `error`. If it were chained to `error`, the traceback would show that
+            # message twice. So chain it to the exception that caused `error`.
             raise ConfigError(f"kubeconfig {self._path}: {error}") from error.__cause__
         except (OSError, ValueError) as error:
             raise ConfigError(f"kubeconfig {self._path}: {error}") from error
@@ -189,8 +190,8 @@ def _rewrite(path: Path, content: bytes) -> None:
 
     The change is atomic if a new file can be renamed over the old one. Otherwise the file is overwritten in place.
     """
-    # Open the file for writing first, so that a read-only file causes an error. The rename below would replace even a
-    # read-only file.
+    # Check that the file is writable by opening it for writing. Without this check, the rename below would replace a
+    # file that the user has made read-only.
     with path.open("r+b") as original:
         owner = os.fstat(original.fileno())
     try:
@@ -207,9 +208,9 @@ def _rewrite(path: Path, content: bytes) -> None:
     except OSError as error:
         if error.errno not in (errno.EACCES, errno.EPERM, errno.EROFS, errno.EBUSY):
             raise
-        # The file cannot be replaced, for example because it is mounted into a container. Overwrite it in place instead
-        # of giving up. The new content holds refreshed OIDC tokens, and the old refresh token in the file might no
-        # longer be valid.
+        # A new file cannot be renamed over the old file, for example because the old file is mounted into a container.
+        # Overwrite the old file in place, although that is not atomic. Saving matters, because the new content holds
+        # refreshed OIDC tokens, and the refresh may have invalidated the refresh token that is in the old file.
         path.write_bytes(content)
 
 

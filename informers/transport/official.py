@@ -42,7 +42,8 @@ class ApiClientSource:
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
         """See `EndpointSource.load`."""
         official: Any = self._configuration
-        # `split_url` rejects a host without a scheme, because the token would be sent to such a host in clear text.
+        # `split_url` requires the host to begin with a scheme, such as "https://". Treating a bare host name as plain
+        # HTTP would send the token in clear text.
         url, _ = split_url(official.host, "host")
         server = Server(
             url,
@@ -56,9 +57,10 @@ class ApiClientSource:
         return replace(make_endpoint(server, None, previous, failure), headers=self._authorization)
 
     def _authorization(self) -> Mapping[str, str]:
-        # The official client's method `auth_settings` calls the token refresh hook, which changes the configuration in
-        # place. So `self._lock` must be held during the call. A refresh can be slow. An urgent request, such as a Lease
-        # renewal, therefore uses the previous headers instead of waiting for the lock.
+        # The official client's method `auth_settings` may refresh the token, which changes the configuration in place.
+        # So only one thread at a time may call that method, and `self._lock` ensures this. A refresh can be slow, and
+        # an urgent request, such as a Lease renewal, must not wait for it. If another thread holds the lock, an urgent
+        # request uses the headers from the previous call.
         last = self._last_headers
         if not self._lock.acquire(blocking=last is None or not is_urgent()):
             return last or {}

@@ -65,8 +65,8 @@ def refresh_tokens(config: OidcConfig, authority: bytes | None) -> dict[str, str
     form = {"grant_type": "refresh_token", "refresh_token": config.refresh_token}
     login = Login(quote_plus(config.client_id), quote_plus(config.client_secret))
     status, tokens = _request(endpoint, certificates, form, login)
-    # The first request sent the client ID and secret with basic authentication. Some issuers expect them in the form
-    # data instead (RFC 6749, section 2.3.1).
+    # The request above sends the client ID and secret with basic authentication. Some issuers accept them only as form
+    # fields (RFC 6749, section 2.3.1). So if the request has failed, repeat it with both values in the form.
     if status != 200:
         form["client_id"] = config.client_id
         if config.client_secret:

@@ -27,9 +27,9 @@ class Pool:
         if server.proxy is not None and self._dialer.is_forwarded:
             self._prefix = f"http://{address.authority}{address.path}"
             self._headers |= server.proxy.headers
-        # Urgent requests, such as Lease renewals, have their own connections. The connections of other requests can
-        # stay idle for so long that a load balancer silently drops them. If an urgent request used such a connection,
-        # it would wait for its whole timeout.
+        # Keep separate connections for urgent requests, such as Lease renewals. A connection for ordinary requests can
+        # stay idle for so long that a load balancer drops it without telling us. A request on a dropped connection gets
+        # no response until it times out, and an urgent request cannot afford that delay.
         self._idle, self._idle_for_urgent = _IdleConnections(), _IdleConnections()
         after_fork(self, Pool.reset)
 
@@ -55,9 +55,9 @@ class Pool:
         request = encode_request(method, self._prefix + target, [*defaults, *headers], body)
         exchange.remaining()
         idle = self._idle_for_urgent if is_urgent() else self._idle
-        # A stream never returns its connection to the pool. An urgent stream, such as the watch of a Lease, therefore
-        # opens a new connection instead of taking an idle one from the pool. The idle connection stays available for
-        # the next renewal of the Lease, which cannot afford the two extra round trips of connecting.
+        # The watch of a Lease is both urgent and a stream. A stream never returns its connection to the pool, so such a
+        # request must not take the idle connection that the next Lease renewal needs. (The renewal would have to
+        # reconnect, which costs two extra round trips.) An urgent stream therefore opens a new connection.
         connection = None if is_stream and is_urgent() else idle.take()
         connection = connection or self._dialer.connect(exchange)
         try:

@@ -64,8 +64,8 @@ class Response:
         Call this method only once.
         """
         if self._parser.is_complete and self._parser.keeps_alive and not self.connection.is_sending:
-            # Detach the socket from this request first. Otherwise a late abort of this request could shut down the
-            # socket while the next request uses it.
+            # Aborting a request shuts down the socket that is attached to its `Exchange`. Detach the socket before the
+            # connection is reused, so that a late abort of this request cannot break the next request.
             self.exchange.detach()
             self._reuse(self.connection)
         else:

@@ -50,9 +50,9 @@ class Certificates:
         """Create a context for all connections to one server. Raises ConfigError if a certificate is invalid."""
         context = create_urllib3_context(cert_reqs=ssl.CERT_REQUIRED if verify else ssl.CERT_NONE)
         context.set_alpn_protocols(["http/1.1"])
-        # Verify certificates as Go does, on every Python version. Strict mode is off, because the certificates of older
-        # clusters lack extensions that RFC 5280 requires. Partial chains are allowed, so that any certificate can be a
-        # trust anchor, not only a root certificate.
+        # Python's default verification flags differ between versions, so set them to match Go's behaviour. Turn off
+        # strict mode, because the certificates of older clusters lack extensions that RFC 5280 requires. Allow partial
+        # chains, so that the configured certificate authority does not have to be a root certificate.
         context.verify_flags = context.verify_flags & ~ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
         if self.authority is None:
             context.load_default_certs()
@@ -67,9 +67,9 @@ class Certificates:
         """Create a separate context for each certificate authority that has the same subject as another authority.
 
         During a CA rotation, a CA bundle contains several authorities with the same subject. If the certificates have
-        no key identifiers, OpenSSL checks the server's certificate only against the first of these authorities, whereas
-        Go tries all of them. To match Go, the class `Dialer` tries to connect with each of the returned contexts in
-        turn.
+        no key identifiers, OpenSSL cannot tell which of these authorities signed the server's certificate. OpenSSL
+        tries only the first authority, whereas Go tries all of them. To match Go, the class `Dialer` tries to connect
+        with each of the returned contexts in turn.
         """
         if self.authority is None:
             return []
@@ -109,7 +109,7 @@ def _as_file(content: bytes) -> Iterator[str]:
     The file is needed because `load_cert_chain` accepts only paths. It is created in shared memory if possible.
     """
     directory = _SHARED_MEMORY if os.access(_SHARED_MEMORY, os.W_OK) else None
-    # A NamedTemporaryFile would not work on Windows, where OpenSSL could not open it a second time.
+    # Do not use a NamedTemporaryFile. It keeps the file open, and on Windows that prevents OpenSSL from opening it.
     descriptor, path = tempfile.mkstemp(dir=directory)  # mode 0600
     try:
         with open(descriptor, "wb") as file:

@@ -1,8 +1,10 @@
 """`TlsSession`: encrypts and decrypts the bytes of one connection. No I/O.
 
-We do not use `ssl.SSLSocket`, for two reasons. First, an HTTPS proxy requires one TLS connection inside another, and
-an `SSLSocket` cannot be nested. Second, an `SSLSocket` needs two system calls for each TLS record, and a record has at
-most 16 KiB. A session on memory buffers has neither problem. asyncio and trio use the module `ssl` in the same way.
+A `TlsSession` runs TLS on memory buffers, as asyncio and trio do. The simpler `ssl.SSLSocket` has two drawbacks:
+
+- An HTTPS proxy requires one TLS connection inside another, and an `SSLSocket` cannot be nested.
+- An `SSLSocket` is slow for large responses. TLS sends data in blocks ("records") of at most 16 KiB, and an `SSLSocket`
+  needs two system calls for each block.
 """
 
 from __future__ import annotations
@@ -62,7 +64,7 @@ class TlsSession:
         return b"".join(encrypted)
 
     def decrypt(self, received: bytes) -> bytes:
-        """Decrypt the received bytes, and return the content of all complete records.
+        """Decrypt the received bytes, and return the plaintext of all TLS records that have arrived completely.
 
         An error is stored in `error` instead of being raised, so that the data before the error is not lost.
         """

@@ -340,7 +340,8 @@ class Transport:
             if span:
                 span.end(status, error)  # the span of a watch ends here too, as soon as the headers have arrived
             self._trace(call, endpoint.server + target, attempt, time.monotonic() - started, status, error, received)
-            # The error's traceback refers to this frame. Break that reference cycle, or it would keep `response` alive.
+            # The local variable `error` refers to a traceback, which refers back to this function's local variables.
+            # Break that reference cycle, so that `response` can be freed without waiting for the garbage collector.
             error = None
 
     def _headers_for(self, endpoint: Endpoint, call: Call) -> list[tuple[str, str]]:
@@ -411,8 +412,8 @@ class Transport:
 def _encode_query(call: Call) -> str:
     """Return the URL-encoded query of a call. Writes repeat the same few queries, so their encoding is cached."""
     query = call.query or {}
-    # Cache the encoded query only for requests with a body. An exec request has no body, so its query, which may
-    # contain secrets, is never cached.
+    # Cache the encoded query only for requests that have a body. This rule keeps exec requests out of the cache, since
+    # they have no body. The query of an exec request holds the command line, which may contain secrets.
     is_repeated = call.body is not None and call.verb != "raw"
     return _encode_cached(tuple(query.items())) if is_repeated else urlencode(query, doseq=True)
 

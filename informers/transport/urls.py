@@ -39,8 +39,8 @@ def split_url(url: str, setting: str, schemes: Sequence[str] = ("http", "https")
         parts = urlsplit(url)
         login, _, address = parts.netloc.rpartition("@")
         bare = f"{parts.scheme}://{address}{parts.path.rstrip('/')}"
-        # Reject a URL with an "@" after the host. Such an "@" means that the password contains an unescaped "/", "?" or
-        # "#", and that parts of the password were parsed as the host and the path.
+        # Reject a URL that has an "@" after the host, such as "https://user:12/34@example.com". Such a URL has an
+        # unescaped "/", "?" or "#" in its password, so the parser has mistaken the login for the host and the path.
         if parts.scheme in schemes and parse_url(bare).host and url.count("@") == parts.netloc.count("@"):
             username, _, password = (unquote(part, errors="surrogateescape") for part in login.partition(":"))
             return bare, Login(username, password) if login else None

@@ -21,7 +21,10 @@ EFFECTS = {
     "paused": ("paused", True),
     "resumes": ("paused", False),
 }
-"""Maps an event type to a pair: the candidate's state flag that the event changes, and the new value of that flag."""
+"""Maps an event type to its effect on a candidate's state, as the name of a flag and the flag's new value.
+
+For example, the event "connected" sets the flag "cut" to False.
+"""
 
 
 class SimEvent(NamedTuple):
@@ -50,7 +53,7 @@ class Move(NamedTuple):
     """A description of the change, such as "takes over at 22"."""
     why: str
     since: int
-    """The tick at which the wait or timeout began whose end caused this change of leadership.
+    """The tick at which the countdown to this change of leadership began.
 
     For a leader that stops, this is the tick of its last renewal. For a candidate that takes over after a wait, this is
     the tick at which the candidate last saw a change of the lease.
@@ -167,9 +170,9 @@ class SimRecording:
     def margin(self) -> float:
         """Return the worst-case gap between two leaders in seconds, given the pauses and clock rates of this run."""
         fast, slow = float(max(self.rates)), float(min(self.rates))
-        # `Config.margin` assumes that the clock rates lie between 1 - drift and 1 + drift. To meet that assumption,
-        # divide all rates by the mean of the fastest and the slowest rate. Then convert the resulting margin back to
-        # simulated seconds.
+        # `Config.margin` expects clock rates that are centred on 1, between 1 - drift and 1 + drift. The simulated
+        # rates need not be, so measure time with a clock that runs at the mean of the fastest and the slowest rate.
+        # For example, the rates 1 and 3 become 0.5 and 1.5. Dividing by `unit` gives simulated seconds again.
         unit, drift = (fast + slow) / 2, (fast - slow) / (fast + slow)
         return round(self.config.margin(drift=drift, stall=self.longest_pause() * unit) / unit, 6)
 

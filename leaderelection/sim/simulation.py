@@ -49,12 +49,15 @@ class _Store:
         self._written_at = [0]
 
     def read(self, until: int, stale: int) -> Record:
-        """Return the record that was current at tick `until`. If `stale` is not 0, go back that many more writes."""
+        """Return the lease as it was at tick `until`, or as it was `stale` writes before that."""
         count = bisect_right(self._written_at, until)
         return self.records[max(count - 1 - stale, 0)]
 
     def write(self, write: Write, now: int, *, cas: bool) -> Record | None:
-        """Store the record and return it. If `cas` (compare-and-swap) is set, reject an outdated write with None."""
+        """Apply a write and return the stored lease.
+
+        If `cas` (compare-and-swap) is set and the write is based on an outdated version, store nothing and return None.
+        """
         if cas and write.replaces != self.records[-1].version:
             return None
         self.records.append(replace(write.record, version=Version("lease", str(len(self.records)))))
@@ -68,7 +71,7 @@ class _Reply:
 
     due: int
     record: Record | None
-    """The record as stored, or None if the write was rejected."""
+    """The lease as stored, or None if the write was rejected."""
     retry: bool
     """Whether the candidate should read the lease and write once more if the write was rejected."""
 
@@ -186,8 +189,8 @@ class Simulation:
         candidate = self._candidate(name)
         if not candidate.cut:
             candidate.cut, candidate.reply = True, None
-            # The event gets the time of the last tick in which the candidate was connected. If the log already has a
-            # later event, use the time of that event instead, so that the log stays in order.
+            # Log the "cut off" event at the previous tick, which is the last tick in which the candidate was connected.
+            # The log must stay in order, so never use a time before the log's latest event.
             self.log.append(SimEvent(name, max([self.now - 1, 0, *(entry.when for entry in self.log[-1:])]), "cut off"))
 
     def heal(self, name: str) -> None:
@@ -316,7 +319,8 @@ class Simulation:
         if due:
             candidate.next_attempt = clock + self.config.retry_period
         if due or core.term is None:
-            # Without compare-and-swap, a renewal never conflicts, so the leader reads first to notice another holder.
+            # A leader normally learns of another holder because its renewal is rejected with a conflict. Without
+            # compare-and-swap there are no conflicts, so the leader has to read the lease before each renewal.
             renewal = core.begin(clock, self.now) if self._cas else None
             if renewal is not None:
                 self._send(candidate, renewal, retry=True)
@@ -368,8 +372,8 @@ class Simulation:
             self._log(candidate, "stops", core.loss)
         if term is not None:
             self._log(candidate, "leads", candidate.why)
-            # A new leader sends its term number to the simulated resource on which the workers act. The resource can
-            # then reject actions from earlier terms (fencing), even before the new leader's first action.
+            # Simulate fencing: a new leader announces its term number to the system that the workers write to. From
+            # now on, that system can reject the actions of earlier leaders, even before the new leader has acted.
             self._highest_term = max(self._highest_term, term)
         candidate.logged_term = term
 

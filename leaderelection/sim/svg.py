@@ -24,7 +24,11 @@ _LANE = 40
 _FAULT = 26
 
 REASONS = {"leads cut": "cannot renew", "": "sees no change"}
-"""Maps a candidate's previous state to the label that explains why the candidate stops leading or takes over."""
+"""The labels that explain a change of leadership, keyed by the candidate's state before the change.
+
+A leader that is cut off ("leads cut") stops because it cannot renew. A waiting candidate ("") takes over because it
+sees no change of the lease.
+"""
 
 STYLE = """
 .timeline{font:12px system-ui,sans-serif;fill:#1c2024}
@@ -70,7 +74,7 @@ class Frame(NamedTuple):
 
     @classmethod
     def of(cls, run: SimRecording) -> Frame:
-        """Return the frame of the drawing of `run`."""
+        """Compute the size and the margins of the drawing of the simulation `run`."""
         letters = min(max(map(len, run.names)), _WIDTH // 30)
         top = 22 + _FAULT * len(run.faults())
         return cls(_WIDTH, 16 + 8 * letters, _WIDTH - 14, top, top + _LANE * (len(run.names) + 1), letters)

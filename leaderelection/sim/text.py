@@ -39,7 +39,8 @@ def text(run: SimRecording) -> str:
         lines.append(
             f"{name:{margin}}{''.join(state[0] for state in row)}  {', '.join(moves[:3] + ['...'] * (len(moves) > 3))}"
         )
-    # One column can cover several seconds with different numbers of leaders. Show the number that differs most from 1.
+    # One column can cover several seconds with different numbers of leaders. Exactly one leader is the normal case, so
+    # show the number that differs most from 1. That keeps a short gap or overlap visible.
     leaders = run.leaders()
     within = [[span.value for span in leaders if span.start < time + step and span.end > time] for time in columns]
     counts = [max(values, key=lambda count: abs(count - 1)) for values in within]

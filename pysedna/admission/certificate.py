@@ -74,7 +74,8 @@ class Certificate:
 
     def _load(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        # Without this option, OpenSSL sends an alert when an idle connection is closed without a TLS shutdown.
+        # A client may close an idle connection without a TLS shutdown. This option keeps OpenSSL from treating that as
+        # an error and sending a TLS alert.
         context.options |= ssl.OP_IGNORE_UNEXPECTED_EOF
         try:
             # Pass an empty password. Otherwise OpenSSL would prompt on the terminal if the key is encrypted.

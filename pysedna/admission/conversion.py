@@ -48,9 +48,9 @@ def review_conversion(conversions: Sequence[Conversion], max_decoded_bytes: int,
         try:
             subject = _describe(obj)
             converted.append(msgspec.Raw(msgspec.json.encode(convert(obj, request.desired_api_version, conversions))))
-        except BaseException as error:  # noqa: BLE001 - also SystemExit, which would end the connection without an answer
-            # The API server converts an object before it validates it. So an invalid object is the client's mistake and
-            # not a bug in the webhook, and is logged without a traceback.
+        except BaseException as error:  # noqa: BLE001 - even after SystemExit, the API server must get an answer
+            # The API server asks for a conversion before it validates an object, so this webhook can receive invalid
+            # objects from users. That is not a bug in the webhook, so such an error is logged without a traceback.
             invalid = isinstance(error, MalformedObjectError)
             # The reason for the failure is sent to the client that made the API request. For any error other than an
             # invalid object, send only the exception's type, because the exception's text may contain secrets.

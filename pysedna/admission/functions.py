@@ -45,7 +45,7 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
     if review.operation == "UPDATE":
         try:
             request.old = _decode(review.old_object, webhook.kind)
-        except ValueError as error:  # denying the update would leave no way to repair the object
+        except ValueError as error:  # the stored object is invalid; only warn, because this update may repair it
             request.warn(f"the stored object is invalid, so the update is checked like a new object: {error}")
     before = to_json(obj) if webhook.mutating else {}
     result = webhook.function(obj, request)
@@ -59,8 +59,9 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
         return _denial(review, request.denials, request.warnings)
     if not webhook.mutating:
         return allow(warnings=request.warnings)
-    # `sent` is the object in the review, and `obj` is its decoded form. If the kind has no model class, both are the
-    # same dict, which the webhook function may have modified in place.
+    # The patch needs the object as it was before the webhook function ran. That is normally `sent`, the dict from the
+    # review. But if the kind has no model class, the function received `sent` itself and may have modified it. In that
+    # case, use the copy `before`.
     stored = before if obj is sent else sent
     return patch(apply_changes(stored, before, to_json(obj)), warnings=request.warnings)
 
@@ -68,12 +69,12 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
 def _only_releases(review: Request) -> bool:
     """Return whether the request is an update that does nothing but remove finalizers.
 
-    Such updates are always allowed. Otherwise an object that was created before a validation rule became stricter could
-    never be deleted. A Job could not complete either, because the Job controller has to remove a finalizer from each
-    finished pod.
+    Such updates are always allowed. An object can be invalid because a validation rule became stricter after the object
+    was created. If the webhook denied the removal of its finalizers, the object could never be deleted. Likewise, a Job
+    with invalid pods could not complete, because the Job controller has to remove a finalizer from each finished pod.
 
-    An update that changes anything else is passed to the webhook function, even while the object is being deleted,
-    because a finalizer can keep the object in use indefinitely.
+    An update that changes anything else is passed to the webhook function, even if the object is being deleted. A
+    finalizer can delay the deletion indefinitely, and the object may be in use all that time.
     """
     if review.operation != "UPDATE":
         return False

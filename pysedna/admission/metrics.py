@@ -18,8 +18,8 @@ class AdmissionMetrics:
     """Exports `controller_runtime_webhook_*`, and `pysedna_webhook_reviews_total` with the label `result`.
 
     The label `webhook` holds the URL path of the webhook. The label `result` is "allowed", "denied", "failed" or
-    "invalid". "failed" means that the handler raised an exception, which is also counted as a panic. "invalid" means
-    that the request body was not a review.
+    "invalid". "failed" means that the handler raised an exception. Such a review is also counted in the metric that
+    controller-runtime uses for Go panics. "invalid" means that the request body was not a review.
     """
 
     def __init__(self, registry: CollectorRegistry, paths: Iterable[str]) -> None:

@@ -174,7 +174,7 @@ def encode(body: bytes, uid: str, response: Response) -> bytes:
     if response.warnings:
         answer["warnings"] = [warning[:_MAX_TEXT] for warning in response.warnings]
     if response.object is not None:
-        request = decode(body)  # decode again, because the handler may have modified the object in place
+        request = decode(body)  # the patch needs the original object, and the handler may have modified its copy
         if request.object is None:
             raise ValueError(f"{request.operation} has no object to change")
         changed = msgspec.to_builtins(response.object, str_keys=True)

@@ -23,8 +23,9 @@ def serve_webhooks(manager: Manager, certificate: Certificate, *, address: str =
     whether or not this replica is the leader.
 
     This function adds the readiness check "webhooks". If the manager has conversions, point the readiness probe at
-    /readyz/webhooks instead of /readyz, which also waits for the caches. A cache may need the conversion webhook in
-    order to sync, but a Service routes only to ready pods. With /readyz, the pod might therefore never become ready.
+    /readyz/webhooks. A probe of /readyz can keep the pod from ever becoming ready, because of a circular wait. /readyz
+    waits for the caches to sync, and the caches may need the conversion webhook in order to sync. But the webhook is
+    unreachable until the pod is ready, because a Service routes only to ready pods.
 
     :param manager: the manager, on which all webhooks must already be declared
     :param certificate: a certificate that is valid for the name of the Service through which the API server connects

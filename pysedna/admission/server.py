@@ -80,8 +80,8 @@ class AdmissionServer:
         server = HttpServer("admission-https", self._handle, _LIMITS, tls=self._certificate.context)
         self._large_reviews: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         server.start(*self._address)
-        # Handle all large reviews on the same thread. The C allocator keeps freed memory per thread, so each
-        # additional thread would hold on to more memory.
+        # Handle all large reviews on one thread, to limit memory use. The C allocator keeps the memory that a thread
+        # has freed for later use by that thread. So every thread that handled a large review would keep a large block.
         self._worker = threading.Thread(target=_work, args=(self._large_reviews,), name="admission-large", daemon=True)
         self._worker.start()
         self._server = server
@@ -138,8 +138,8 @@ class AdmissionServer:
         try:
             check_decoded_size(body, _MAX_DECODED)
         except ValueError as error:
-            # Deny the request instead of returning an HTTP error. With the failure policy Ignore, an HTTP error admits
-            # the object, so a user could bypass the webhook by making the object large enough.
+            # Answer with a denial, not with an HTTP error. If the webhook's failurePolicy is Ignore, the API server
+            # admits the object after an HTTP error. A user could then bypass the webhook with a very large object.
             denial = deny(f"the object is too large for the webhook: {error}", code=413)
             return "denied", encode(body, uid, denial)
         return _decide(path, handler, decode(body), body)
@@ -185,7 +185,7 @@ def _decide(path: str, handler: Handler, request: Request, body: bytes) -> tuple
     try:
         response = handler(request)
         return "allowed" if response.allowed else "denied", encode(body, request.uid, response)
-    except BaseException as error:  # noqa: BLE001 - also SystemExit, which would end the connection without an answer
+    except BaseException as error:  # noqa: BLE001 - even after SystemExit, the API server must get an answer
         # Deny the request instead of returning an HTTP error. The API server treats an HTTP error like an unreachable
         # webhook, and with the failure policy Ignore it would admit the object.
         _log.exception("%s failed for %.63s %.63s/%.253s", path, request.kind.kind, request.namespace, request.name)

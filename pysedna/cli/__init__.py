@@ -35,7 +35,8 @@ SECTIONS = {  # the headings of --help; each section lists its commands in the o
 class _Commands(click.Group):
     """A click group that lists its commands under the headings of `SECTIONS`.
 
-    If an error mentions an option that was not set on the command line, the group adds where that option was set.
+    An option can get its value from somewhere other than the command line, such as a configuration file. If an error
+    message mentions such an option, this group adds where the value came from.
     """
 
     def invoke(self, ctx: click.Context) -> object:
@@ -91,5 +92,6 @@ def main() -> None:
 
 
 def _discard_stdout() -> None:
-    # Redirect stdout to /dev/null. Otherwise Python would fail again when it flushes the buffered output at exit.
+    # Python flushes stdout when it exits. If stdout is broken, that flush would print another error. Prevent that by
+    # redirecting stdout to /dev/null.
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())

@@ -148,16 +148,17 @@ def address(context: click.Context, option: click.Parameter, value: str) -> str:
 def stop_signal() -> Iterator[Callable[[], None]]:
     """Block STOP_SIGNALS, and yield a function that waits until one of them arrives.
 
-    Until the yielded function returns, the signals have no other effect. Afterwards, a second Ctrl-C interrupts the
-    shutdown. A second SIGTERM or SIGHUP is discarded, because terminals and the `timeout` command send these signals
-    twice.
+    The first signal only makes the yielded function return, so that the caller can shut down. During the shutdown,
+    Ctrl-C raises KeyboardInterrupt as usual. SIGTERM and SIGHUP are discarded during the shutdown, because terminals
+    and the `timeout` command send these signals twice.
     """
 
     def wait() -> None:
         signal.sigwait(STOP_SIGNALS)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])
 
-    # Block the signals instead of installing a handler. A handler could miss a signal that comes just before the wait.
+    # A blocked signal stays pending until `sigwait` receives it, so no signal is lost. With a signal handler, a signal
+    # that arrives just before the wait begins could be missed.
     signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
     try:
         yield wait

@@ -21,14 +21,15 @@ from typing import Self
 _log = logging.getLogger(__name__)
 _DEFAULT, _SHORT = 0.005, 0.00005
 _LONG_WAIT = _DEFAULT / 2
-# How many times the wait for the GIL is measured. One measurement is not enough, because ordinary busy workers can make
-# half of the waits long. Only a CPU-bound thread makes all waits long.
+# We assume that a thread is CPU-bound if this many waits for the GIL in a row are long. A single long wait proves
+# nothing, because ordinary busy worker threads can make half of the waits long.
 _PROBES = 12
 # The seconds until the wait for the GIL is first measured, and the seconds between later measurements. The first
 # measurement is delayed, because filling the informer caches at startup keeps the interpreter busy.
 _FIRST_PROBE, _BETWEEN_PROBES = 1.0, 0.1
-# The seconds for which the short switch interval stays in effect. Python's default switch interval is then restored,
-# because we can detect a CPU-bound thread only while the default interval is in effect.
+# The seconds for which the short switch interval stays in effect. With the short interval, all waits for the GIL are
+# short, so we cannot tell whether a thread is still CPU-bound. After this time, we therefore restore Python's default
+# interval and measure again.
 _HOLD = 2.0
 
 
@@ -85,8 +86,9 @@ class SwitchInterval:
             if (wait := self._gil_wait()) < _LONG_WAIT:
                 return False
             total += wait
-        # Subtract the time that this thread has spent waiting for a CPU core. On an overloaded node, the measured waits
-        # are long even without a CPU-bound thread, and a short switch interval would only add to the load.
+        # On an overloaded node, a measured wait can be long because this thread had no CPU core, and not because
+        # another thread had the GIL. A short switch interval would only add to that load. So subtract the time that
+        # this thread has spent waiting for a core.
         return total - (self._core_wait() - before) >= _PROBES * _LONG_WAIT
 
     def _restore(self) -> None:

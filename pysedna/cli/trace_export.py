@@ -32,7 +32,8 @@ def export_traces(service: str) -> Iterator[None]:
     from opentelemetry.trace import set_tracer_provider
 
     resource = Resource.create({"service.name": service}).merge(OTELResourceDetector().detect())
-    provider = TracerProvider(resource=resource, shutdown_on_exit=False)  # --reload exits without running atexit
+    # Shut the provider down ourselves. Its atexit handler would not run in the processes that --reload starts.
+    provider = TracerProvider(resource=resource, shutdown_on_exit=False)
     provider.add_span_processor(BatchSpanProcessor(OTLPSpanExporter()))
     set_tracer_provider(provider)
     try:

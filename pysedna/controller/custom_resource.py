@@ -106,8 +106,8 @@ class Status(msgspec.Struct, kw_only=True, rename="camel"):
         is_same = index < len(self.conditions) and self.conditions[index].status == text
         since = self.conditions[index].last_transition_time if is_same else None
         new = Condition(type=type, status=text, reason=reason, message=message_of(message), last_transition_time=since)
-        # Do not copy the `Condition` objects of the other types. The reconciler compares object identity to find out
-        # which conditions the reconcile function has set.
+        # Keep the `Condition` objects of the other types as they are, without copying them. The reconciler regards each
+        # new `Condition` object in the list as a condition that the reconcile function has set.
         self.conditions = [*self.conditions[:index], new, *self.conditions[index + 1 :]]
 
 

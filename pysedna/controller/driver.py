@@ -53,9 +53,9 @@ class Driver:
         Predicates filter events, not objects. A watch may queue an object's key for an event of the object itself, of a
         child, or of another watched object. The object counts as excluded only if none of these events queues the key.
 
-        For each cached object, this method simulates three events: the add event of the initial list, a later add
-        event, and an update event. Simulating only the initial add event would not be enough, because a predicate that
-        drops only initial events delays the reconcile, but does not prevent it.
+        For each cached object, this method simulates three events: the add event at startup, an add event from the
+        running watch, and an update event. All three are needed, because a predicate may drop only the events at
+        startup. With such a predicate, the object is reconciled at its next change, so it is not excluded.
         """
         controller = self._controller
         excluded = set() if controller.cache.is_absent() else set(controller.cache.informer.lister.keys())

@@ -58,9 +58,10 @@ class TaskContext(Context):
 
 
 class _RunningTaskContext(TaskContext):
-    """The context of a running task. `ObjectTasks` creates it from the `Attempt` that holds the task's state.
+    """The `TaskContext` that a task function gets from a real manager, as opposed to a context that a test creates.
 
-    The constructor skips the argument validation of `TaskContext`, because the `Attempt` already exists.
+    The constructor takes an existing `Attempt`, the object that holds the task's state. It does not call the
+    constructor of `TaskContext`, so it does not validate any arguments.
     """
 
     def __init__(self, attempt: Attempt, enqueue: Callable[[], None]) -> None:
@@ -124,8 +125,8 @@ class ObjectTasks:
                 task.stop()
         wait([task.ended for task in tasks])
         for task in tasks:
-            # A cancelled task may have left a write request running on a thread. That request must end while the
-            # manager still holds its leader election lease.
+            # A cancelled task may have left a write request running on a thread. Wait for the request to end, so that
+            # the manager does not write after it has given up its leader election lease.
             task.attempt.close()
             self._judge(task, task.attempt.clock.now())
 
@@ -186,7 +187,7 @@ class ObjectTasks:
         with self._lock:
             task.stop()
         if task.stopped_at is not None and now >= task.stopped_at + _STOP_TIMEOUT:
-            task.cancel()  # cancel again, because asyncio.wait_for may have swallowed the earlier cancellation
+            task.cancel()  # `stop` has already cancelled the task, but asyncio.wait_for can swallow a cancellation
             problem = "the task was asked to stop, but still runs: it must watch context.stop"
             raise TemporaryError(problem, delay=_STOP_TIMEOUT)
         return Result(requeue_after=_STOP_TIMEOUT)

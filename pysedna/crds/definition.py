@@ -52,8 +52,9 @@ def crd(
     own validators reject it.
 
     If the status has the field observedGeneration, the field defaults to -1 in a new object, or to 0 if its type does
-    not allow negative values. This default makes ``helm --wait`` and Flux wait until the controller sets the field. The
-    default is left out if the status has a required field or a `rule`.
+    not allow negative values. ``helm --wait`` and Flux wait while observedGeneration is behind the object's generation,
+    so they wait until the controller has handled the new object. The default is left out if the status has a required
+    field or a `rule`.
 
     Class docstrings and the docstrings below fields become descriptions in the schema. If the definition would be too
     large for `kubectl apply`, as can happen with a pod template, the most deeply nested descriptions are left out.
@@ -197,17 +198,20 @@ def _add_version(spec: Json, definition: Mapping[str, Any]) -> None:
         spec["versions"].append({**version, "storage": False})
         stored, added = (without_descriptions(v["schema"]["openAPIV3Schema"]) for v in (spec["versions"][0], version))
         if added != stored:
-            # The default conversion strategy would silently drop the fields that differ between the versions. With the
-            # strategy Webhook, the API server rejects the CRD until a webhook is configured.
+            # The two versions have different schemas. The default conversion strategy (None) changes only apiVersion,
+            # so fields that exist in only one version would be lost silently. Set the strategy Webhook, which makes the
+            # API server reject the CRD until a conversion webhook is configured.
             spec["conversion"] = {"strategy": "Webhook"}
 
 
 def _root_schema(described: Json, kind: str, namespaced: bool) -> Json:
     """Return the schema of a whole object.
 
-    The API server controls the metadata and creates objects without a status. So this function raises TypeError if the
-    class requires a status, or if it requires a metadata field that not every object has. It also raises TypeError if
-    the class or its metadata forbids unknown fields.
+    Raises TypeError if the class could not decode every object that the API server stores. That is the case if:
+
+    - the class requires a status, which a new object does not have;
+    - the class requires a metadata field that not every object has;
+    - the class or its metadata forbids unknown fields, which the API server may add.
     """
     if "properties" not in described:
         raise TypeError(f"{kind}: expected a class with fields, such as a CustomResource")

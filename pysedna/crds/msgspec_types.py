@@ -23,8 +23,8 @@ from pysedna.crds.patterns import for_server
 _Class = inspect.StructType | inspect.DataclassType | inspect.TypedDictType
 _NO_TUPLES = "a structural schema has no tuples of several types; use a list or a struct"
 
-# The types that have a fixed schema. Variants with other constraints, such as a time that forbids a time zone, are
-# not supported.
+# The types whose schema is always the same. These types are supported only with the constraints that are listed here.
+# For example, a time that forbids a time zone is not supported.
 _FIXED: Sequence[tuple[inspect.Type, Mapping[str, object]]] = (
     (inspect.AnyType(), {}),
     (inspect.RawType(), {}),

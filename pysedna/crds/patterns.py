@@ -1,7 +1,8 @@
 """Checks and adapts the regular expressions in schemas, which the API server interprets as RE2.
 
-The decoder of a field (msgspec or pydantic) interprets the same pattern in another regex dialect. In that dialect,
-character classes are not limited to ASCII. The decoder must accept every value that the API server accepts.
+A field's pattern is checked twice: by the API server, and by the Python decoder (msgspec or pydantic). The two use
+different regex dialects. For example, the class of digits has only ASCII digits in RE2, but all Unicode digits in the
+decoder. Every value that the API server accepts must also pass the decoder, or a stored object could not be decoded.
 
 google-re2 is imported on first use. It is an optional dependency in the extra `localcluster`, because it has no wheels
 for musl and free-threaded Python. Without google-re2, `crd` performs fewer checks but generates the same CRD.
@@ -27,9 +28,9 @@ _TOKEN = re.compile(
     r"| \[(?P<negated>\^)?\]?(\[:\^?\w+:\]|\\.|[^]\\])*\]",
     re.VERBOSE | re.DOTALL,
 )
-# The test characters with which RE2 is compared to the decoder's regex engine. The set has the 128 ASCII characters and
-# three non-ASCII characters (a space, a digit and a letter). It also has two letters that match a case-insensitive "i"
-# in Python but not in RE2.
+# To find out whether RE2 and the decoder's regex engine agree on a character class, both are tried on these characters:
+# the 128 ASCII characters, a non-ASCII space, digit and letter, and two letters that match a case-insensitive "i" in
+# Python but not in RE2.
 _PROBES = "".join(map(chr, range(128))) + "\xa0\u0663\xe9\u0130\u0131"
 _MEMORY = 1 << 27  # RE2's memory limit in bytes; its default is too small for valid patterns such as \pL{1,1000}
 

@@ -18,8 +18,8 @@ from pysedna.crds.descriptions import field_descriptions
 from pysedna.crds.formats import FORMATS
 from pysedna.crds.patterns import for_server
 
-# Temporary keys that the class `_Generator` adds to a schema. The keys are handled later by the function `_inline`,
-# because that function knows the path of the field.
+# Temporary keys with which the class `_Generator` passes information to the function `_inline`. `_Generator` adds the
+# keys to a schema. `_inline` acts on them, because only `_inline` knows the path of the field for an error message.
 _PROBLEM = "x-problem"  # marks a part that cannot be expressed as a schema
 _ENGINE = "x-regex-engine"  # names the regex engine with which pydantic checks a string's pattern
 _LIMITS = {"ge", "gt", "le", "lt", "now_op"}

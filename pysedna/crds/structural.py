@@ -65,7 +65,7 @@ def to_structural(given: Json, path: str, *, optional: bool = False) -> Json:
         raise TypeError(f"{path}: a structural schema does not allow {', '.join(unknown)}")
     default = schema.pop("default", None)
     if optional and default is None and "nullable" not in given:
-        schema.pop("nullable", None)  # the API server then treats a null in this field as if the field were omitted
+        schema.pop("nullable", None)  # without `nullable`, the API server treats a null as an omitted field
     # Leave two kinds of default out of the schema: empty values, which the API server drops, and values that contain
     # null, which kubectl drops. The Python class still fills in such a default when an object is decoded.
     if default not in (None, [], {}) and (default := _default(default, schema, path)) != {} and not _has_null(default):
@@ -76,16 +76,19 @@ def to_structural(given: Json, path: str, *, optional: bool = False) -> Json:
 def unobserved_status(root: Json) -> Json | None:
     """Return a default status whose observedGeneration shows that no generation has been observed yet.
 
-    Returns None if the schema allows no such default. Helm and Flux check readiness with the library kstatus. Without
-    the default, kstatus would consider a new object to be up to date, because the object has no observedGeneration.
+    Helm and Flux wait for an object while its observedGeneration differs from its generation (see the library kstatus).
+    They skip this check if the object has no observedGeneration. The default status therefore makes them wait for a
+    new object until its controller has handled it.
+
+    Returns None if the schema does not allow such a default.
     """
     status = root["properties"]["status"]
     field = status.get("properties", {}).get("observedGeneration", {})
     if field.get("type") != "integer":
         return None
     if _RULES in status or _RULES in field or any("status" in each["rule"] for each in root.get(_RULES, ())):
-        # A CEL rule might apply to the status, and only the API server can evaluate the rule. A default that violated
-        # the rule would make the API server reject the CRD or every update, so set no default.
+        # The schema has a CEL rule that might apply to the status. We cannot evaluate CEL, so we cannot tell whether a
+        # default status satisfies the rule. If it did not, the API server would reject the CRD or every update.
         return None
     for generation in (-1, 0):  # both values are less than 1, which is the generation of a new object
         default = {**status.get("default", {}), "observedGeneration": generation}
@@ -140,8 +143,8 @@ def _convert_constraints(schema: Json, path: str) -> None:
             schema[limit] = stricter(schema[flag], schema.get(limit, schema[flag]))
             schema[flag] = schema[limit] == schema[flag]
     if "format" in schema and schema.get("type") == "string":
-        # kube-apiserver 1.34 wrongly accepts a list for a string field that has a format. So we require at least 1 item
-        # and at most 0 items. No list meets both limits, and the API server therefore rejects every list.
+        # kube-apiserver 1.34 wrongly accepts a list as the value of a string field that has a format. As a workaround,
+        # add two contradictory limits, which apply only to lists: at least 1 item, and at most 0 items.
         schema |= {"minItems": 1, "maxItems": 0}
     if "multipleOf" in schema and schema.get("type") == "number":
         raise TypeError(f"{path}: the API server rounds when it checks multiple_of on a float; use an integer")

@@ -1,8 +1,9 @@
 """Decides which connections a server closes to stay within its limits. This module uses no I/O and no clock.
 
-If a full server simply turned new clients away, a few clients that send nothing could block the server. So the server
-evicts the connections on which it has waited the longest, and the connections that use the most memory. Legitimate
-requests, such as health probes and admission reviews, are quick and small, so they are rarely affected.
+A server has a limit on its number of connections. If it simply turned new clients away at that limit, a few clients
+could block the server by opening connections and sending nothing. So the server makes room by closing (evicting) the
+connections on which it has waited the longest. When memory runs out, it closes the connections that use the most.
+Legitimate requests, such as health probes and admission reviews, are quick and small, so they are rarely affected.
 
 A connection is called *waiting* if it is neither active nor idle, that is, in the phase RECEIVING, QUEUED or SENDING.
 """
@@ -39,17 +40,17 @@ class Limits:
     idle_seconds: float = 120.0
     """The seconds that a connection may stay idle between requests.
 
-    Go clients close idle connections after 90 seconds. These clients do not retry a POST if the server closes the
-    connection first, so the default is longer than 90 seconds.
+    Go clients close idle connections after 90 seconds. If the server closes a connection first, a client may be sending
+    a POST on it at that moment. The POST fails, and Go does not retry it. So the default is longer than 90 seconds.
     """
     waiting: int = 512
-    """The maximum number of waiting connections: those in the phases RECEIVING, QUEUED and SENDING."""
+    """The maximum number of connections that are neither active nor idle (the phases RECEIVING, QUEUED and SENDING)."""
     grace_seconds: float = 1.0
     """The seconds for which a connection that is neither active nor idle is safe from eviction by a new connection.
 
-    This grace period lets a burst of legitimate clients be served in turn. After the server has evicted a connection to
-    make room for a new connection, the server temporarily uses only a tenth of `grace_seconds`. The shorter grace
-    period keeps the listen queue moving during a flood of connections.
+    The grace period gives legitimate clients time to be served when many of them connect at once. If the server has to
+    evict a connection despite the grace period, it assumes that it is being flooded. For a short time, it reduces the
+    grace period to a tenth, so that it can evict old connections and accept new connections faster.
     """
 
 
@@ -127,8 +128,9 @@ class Connections(Generic[C]):
     def send(self, connection: C, size: int, now: float) -> list[C]:
         """Start sending a response of `size` bytes, and return the connections to close in order to free memory.
 
-        A response counts as at most one eighth of `Limits.buffered_bytes`. Otherwise a single large response could
-        exceed that limit, and the server would close the connection instead of sending the response.
+        The response is added to the connection's buffered bytes, but counts as at most one eighth of the memory limit
+        `Limits.buffered_bytes`. If a response counted in full, a response larger than the limit could never be sent,
+        because the server would close its connection to free memory.
         """
         self.enter(connection, Phase.SENDING, now)
         if state := self._states.get(connection):
@@ -157,7 +159,8 @@ class Connections(Generic[C]):
     def should_pause(self, connection: C) -> bool:
         """Return whether to pause reading the body of this connection's request, because memory is getting short.
 
-        During the pause, another connection that has buffered more data can finish its request within the memory limit.
+        If several large bodies are read at once, together they can exceed the memory limit before any is complete. So
+        the connection with the most buffered data keeps reading, and other large bodies wait until memory is freed.
         """
         state, limit = self._states.get(connection), self._limits.buffered_bytes
         if state is None or self._size <= limit // 2 or state.size <= limit // 128:

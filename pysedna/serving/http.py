@@ -42,8 +42,8 @@ The server may cancel a handler, unless the handler has marked its request as be
 """
 
 _POLL = 0.01  # seconds between checks while the server is full or is stopping
-# When memory is short, the server pauses reading a large body for at most this many seconds. The pause is limited,
-# because the connection that holds the memory may have stalled and might not free it.
+# When memory is short, the server pauses reading a large body, so that another request can finish and free its memory.
+# The client of that other request may have stalled, so the pause lasts at most this many seconds.
 _MAX_PAUSE = 3.0
 _ACCEPT_BATCH = 64
 _BUFFER = 16 << 10  # bytes; one TLS record
@@ -80,7 +80,8 @@ async def messages(websocket: web.WebSocketResponse) -> AsyncIterator[WSMessage]
         yield message
         payload = message.data.encode() if isinstance(message.data, str) else message.data
         if isinstance(payload, bytes | bytearray):
-            # Also release the bytes of the WebSocket frame header (RFC 6455, section 5.2).
+            # The connection's buffered bytes include the WebSocket frame header (RFC 6455, section 5.2), so subtract
+            # the size of that header together with the size of the payload.
             connection.release(len(payload) + (6 if len(payload) < 126 else 14))
 
 
@@ -297,7 +298,7 @@ async def _read_body(request: web.BaseRequest, limit: int, should_pause: Callabl
         raise _Rejected(413, too_large)
     if request.transport and request.headers.get("Expect", "").lower() == "100-continue":
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
-    with io.BytesIO() as body:  # closing frees the memory, even if a traceback keeps this frame
+    with io.BytesIO() as body:  # closing frees the memory, even if a traceback keeps the local variables alive
         try:
             chunks, pause_until = 0, monotonic() + _MAX_PAUSE
             async for chunk, complete in request.content.iter_chunks():

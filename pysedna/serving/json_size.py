@@ -32,5 +32,7 @@ def _character_width(text: bytes) -> int:
     CPython stores all characters of a string at the width of the string's widest character.
     """
     if b"\\ud" in text or b"\\uD" in text or any(lead in text for lead in range(0xF0, 0xF5)):
-        return 8  # four bytes per character, plus room for the narrower copies that the decoder makes on the way
+        # Such a character takes four bytes. The other four bytes cover temporary copies: the decoder starts with one
+        # byte per character, and copies the string to a wider buffer when it meets a wider character.
+        return 8
     return 1 if text.isascii() and b"\\u" not in text else 2

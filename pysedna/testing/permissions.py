@@ -1,8 +1,8 @@
 """Checks that a manager declares RBAC permissions for all the requests that it sends.
 
-If the manager lacks the permission for a request, the request is recorded and then sent anyway. Rejecting the request
-would hide other missing permissions: the reconcile would be retried or would catch the error, and might never send its
-later requests. Because nothing is rejected, a test fails only once, and the failure lists all missing declarations.
+A request for which the manager lacks a permission is noted, and is sent anyway. If such a request were rejected, the
+reconcile might stop there and never send its later requests, which might lack permissions too. Sending every request
+lets a single test run find all missing permissions, and list them in one failure.
 """
 
 from __future__ import annotations
@@ -25,8 +25,9 @@ from pysedna.controller.rbac.roles import BINDINGS, ROLES, role_permit
 
 # Every authenticated user may create these kinds, through the ClusterRole system:basic-user.
 _FOR_ALL_USERS = ("SelfSubjectAccessReview", "SelfSubjectReview", "SelfSubjectRulesReview")
-# To bind a role, a user needs either the verb "bind" on the role or all permissions that the role grants. The
-# permissions that a built-in role grants vary between clusters, so for these roles this module accepts only "bind".
+# To bind a role, a user needs either the verb "bind" on the role or all permissions that the role grants. This module
+# cannot check the second condition for a built-in role, because the role's permissions vary between clusters. So it
+# requires the verb "bind" for built-in roles.
 _BUILT_IN_ROLES = re.compile(
     "ClusterRole/(view|edit|admin|cluster-admin|system:.*)|Role/extension-apiserver-authentication-reader"
 )
@@ -189,9 +190,9 @@ def _for_grant(grant: Grant, cause: str) -> str:
 def _may_have_created(apply: Request, response: bytes) -> bool:
     """Return whether a server-side apply request may have created its object.
 
-    The status code would show whether the object was created, but a `Backend` does not return the status code. This
-    function therefore assumes that the object was created if the request's field manager is the only field manager
-    that the response lists.
+    The HTTP status code tells a creation from an update, but a `Backend` returns only the body of the response. So this
+    function guesses from `managedFields`. A new object has been written by nobody else, so it lists no field manager
+    other than the one in the request.
     """
     managers = {entry.get("manager") for entry in _metadata(response).get("managedFields") or ()}
     return not apply.subresource and managers <= {apply.query.get("fieldManager")}

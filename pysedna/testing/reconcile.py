@@ -36,11 +36,11 @@ def reconcile_once(
     :param client: the client to use, such as a `FakeClient` that contains the object
     :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
     :param name: the name of the controller, if `setup` adds several controllers
-    :param cascade: pretend that the operator was running when the object was deleted, and therefore knows that the
-        deletion cascades to the children. Without this option, the operator does not know the deletion policy, and
-        therefore does not delete children that are outside the namespace of the deleted object
-    :param lifespans: replacements for functions that were added with `Manager.lifespan`. Each key is such a function,
-        which is then not run. Its value is used in place of the resource that the function would provide
+    :param cascade: for an object that is being deleted, tell the operator that the deletion cascades to the children.
+        A running operator learns the deletion policy from watch events, but `reconcile_once` sees no such events.
+        Without this option, the operator therefore keeps the children that are outside the object's namespace
+    :param lifespans: stand-ins for the resources of `Manager.lifespan`, as ``{function: stand-in}``. The manager does
+        not run a listed function, and uses the stand-in as the resource that the function would have provided
     :param rbac: check the requests against `pysedna.controller.Manager.permissions`
     :raises AssertionError: a permission is missing; the message shows the line to add to `setup`
     :raises ValueError: `name` does not select exactly one controller, or `key` is not valid for the controller's kind.

@@ -156,7 +156,7 @@ def _version(api_version: str) -> str:
 
 
 def _show(obj: Json) -> str:
-    """Format an object as one line, leaving out the fields that are the same in all examples."""
+    """Format a generated object as one line, leaving out the fields that are the same in all generated objects."""
     shown = {name: value for name, value in obj.items() if name not in ("apiVersion", "kind", "metadata")}
     if added := {name: value for name, value in obj["metadata"].items() if name not in _METADATA}:
         shown["metadata"] = added

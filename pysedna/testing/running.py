@@ -42,8 +42,8 @@ def running_manager(
         are not checked against the manager's permissions
     :param namespaces: passed to `pysedna.controller.Manager`
     :param leader_election: passed to `pysedna.controller.Manager`
-    :param lifespans: replacements for functions that were added with `Manager.lifespan`. Each key is such a function,
-        which is then not run. Its value is used in place of the resource that the function would provide
+    :param lifespans: stand-ins for the resources of `Manager.lifespan`, as ``{function: stand-in}``. The manager does
+        not run a listed function, and uses the stand-in as the resource that the function would have provided
     :param rbac: check the manager's requests against `pysedna.controller.Manager.permissions`
     :raises AssertionError: at the end of the block, if a permission is missing; the message shows the line to add to
         `setup`

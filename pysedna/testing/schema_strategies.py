@@ -21,7 +21,7 @@ from pysedna.testing.apiserver.registry.schema import INT_OR_STRING
 
 Overrides = Mapping[str, st.SearchStrategy[Any]]
 
-# Without these limits, a pod template exceeds the size that Hypothesis allows for an example.
+# Hypothesis limits the size of each value that it generates. The limits below keep a generated pod template that small.
 _DEEP = 3  # the nesting depth at which the stricter _DEEP_* limits begin to apply
 _EXTRA_ITEMS, _DEEP_EXTRA_ITEMS = 6, 2  # how many items a list or dict may have beyond its minimum size
 _DEEP_FIELDS = 3  # how many optional fields a deeply nested object may have

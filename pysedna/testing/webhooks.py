@@ -56,15 +56,14 @@ def local_webhooks(
 
     :param manager: a manager whose webhooks have all been declared. The CRDs that the webhooks refer to must be
         installed already, or be among `crds`
-    :param crds: CRDs to install first. They stay installed after the block. The manager's conversions are used only
-        for these CRDs. A CRD with conversions needs a real control plane, and its objects can be converted only within
-        the block
+    :param crds: CRDs to install first. They stay installed after the block. Conversions declared with
+        `Manager.conversion` take effect only for the CRDs in this list. A CRD with conversions needs a real control
+        plane, and its objects can be converted only while the block runs
     :param client: a client that may write webhook configurations and Leases; by default the manager's client
-    :param keep: leave the webhook configurations in place after the block. The webhook server still stops, so every
-        write that needs one of the webhooks then fails, until the next call of this function replaces the
-        configurations
-    :param lifespans: replacements for functions that were added with `Manager.lifespan`. Each key is such a function,
-        which is then not run. Its value is used in place of the resource that the function would provide
+    :param keep: leave the webhook configurations in place after the block, although the webhook server stops. Every
+        write that needs one of the webhooks fails from then on, until this function is called again
+    :param lifespans: stand-ins for the resources of `Manager.lifespan`, as ``{function: stand-in}``. The manager does
+        not run a listed function, and uses the stand-in as the resource that the function would have provided
     :raises ApiError: a webhook configuration or a CRD is rejected
     :raises ServerStartError: the API server has not called the webhook server within a minute
     :raises ValueError: the client is a `FakeClient` or connects to a remote cluster, or the conversions do not match
@@ -118,8 +117,9 @@ class _Probe:
     """Replaces webhook configurations, and waits until they are in effect.
 
     An API server reads webhook configurations from a cache, and does not report when a change has reached that cache.
-    To detect that moment, each configuration gets an additional probe webhook, which matches only a dry-run request
-    that this class sends. Once the API server calls the probe webhook, the configuration is in effect.
+    To find out, each configuration gets an extra webhook that matches only Leases with a random label. This class
+    repeatedly creates such a Lease as a dry run. Once the API server calls the extra webhook, the new configuration is
+    in effect.
     """
 
     def __init__(self, client: Client, name: str) -> None:

@@ -92,8 +92,8 @@ def _check_hook() -> None:
             raise
         if (module := _module_with_hook()) is None:
             raise BpfError(errno.EOPNOTSUPP, f"this kernel has no {HOOK}") from None
-        # Any process can read a module's BTF data from sysfs. But to load a program, libbpf must also look up the ID of
-        # the module's BTF object, which needs CAP_SYS_ADMIN.
+        # A kernel module provides the hook. To load a program for this hook, libbpf must look up the ID of the module's
+        # type information (BTF), which needs CAP_SYS_ADMIN. Try such a lookup now, to fail with a clear error message.
         attempt, remedies = f"use {HOOK} of the module {module}", {errno.EPERM: "this needs CAP_SYS_ADMIN"}
         call("bpf_btf_get_next_id", 0, ctypes.byref(ctypes.c_uint32()), attempt=attempt, remedies=remedies)
 

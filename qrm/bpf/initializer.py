@@ -160,7 +160,7 @@ class MapInitializer:
         self._source = ""
         self._problem = "not initialized yet"
         self._program: Attachment | None = None
-        self._program_map = 0  # the ID of the map for which we last tried to attach the program
+        self._program_map = 0  # the ID of the map in the last attempt to attach the BPF program
         self._program_problem = "not attached yet"
         self._wake = threading.Event()
         self._stopped = False
@@ -245,7 +245,7 @@ class MapInitializer:
                 found = function(self.config)
                 if found is not None:
                     self._check_pin(found)
-            except Exception as error:  # noqa: BLE001 - any code may be registered, and the next function may work
+            except Exception as error:  # noqa: BLE001 - user code may raise anything; try the next registered function
                 problems.append(f"{name}: {error}")
                 continue
             if found is None:
@@ -254,7 +254,7 @@ class MapInitializer:
             self._attach = attach or self._default_attach
             with self._lock:
                 self._map, self._source = found, name
-                if self._stopped:  # the `close` method has stopped waiting for this thread, so clean up here
+                if self._stopped:  # `close` was called in the meantime and may have missed this map, so close it here
                     self._drop()
             _log.info("the BPF map at %s comes from the source %r", self.config.path, name)
             return
@@ -282,7 +282,7 @@ class MapInitializer:
     def _use_map(self) -> None:
         """Attach the BPF program that reads the pinned map. Attaching is tried only once for each map."""
         try:
-            # Open the map again instead of using `self._map`, which the `current` method might close in another thread.
+            # Open a separate descriptor for the map. Another thread could call `current`, which may close `self._map`.
             pinned = HashMap.open_pinned(self.config.path)
         except BpfError:  # the pinned file is missing or unusable; the `current` method handles both cases
             return
@@ -294,13 +294,13 @@ class MapInitializer:
             self._program_map = pinned.id
             try:
                 program = self._attach(pinned)
-            except Exception as error:  # noqa: BLE001 - the map is useful without the program
+            except Exception as error:  # noqa: BLE001 - keep the map, because other BPF programs may read it
                 _log.info("this process does not make the kernel use the BPF map: %s", error)
                 self._program_problem = str(error)
                 return
         with self._lock:
             self._program, self._program_problem = program, ""
-            if self._stopped:  # the `close` method has stopped waiting for this thread, so clean up here
+            if self._stopped:  # `close` was called in the meantime and may have missed this program, so detach it here
                 self._detach()
 
     def _drop(self) -> None:

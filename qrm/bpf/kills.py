@@ -57,7 +57,7 @@ class KillObserver:
         self.local_ids = os.stat("/proc/self/ns/pid").st_ino == _HOST_PID_NAMESPACE
         """Whether the process IDs that the kernel reports are valid in this process's PID namespace.
 
-        This is false on a node of a kind cluster, which has its own PID namespace.
+        This is false if the node is itself a container with its own PID namespace, as in a cluster created by kind.
         """
         self._ring: _Ring | None = None
         self._log: _KernelLog | _SystemLog | None = None
@@ -174,8 +174,8 @@ class KillLog:
         kills = []
         for line in lines:
             if reason := self._REASON.search(line):
-                # Before a kill, the kernel logs this line with the reason. It logs at most ten such lines in five
-                # seconds, so the reason for some kills is unknown.
+                # This line gives the reason for the kill that the log reports next. The kernel logs at most ten such
+                # lines in five seconds, so some kills come without a reason.
                 pid = int(reason["pid"])
                 limit = reason["limit"] or ("/" if reason["constraint"] == "NONE" else "")
                 self._reasons[pid] = Kill(pid, reason["command"], None, reason["cgroup"], limit)
@@ -224,7 +224,8 @@ class _KernelLog:
 class _SystemLog:
     """Reads the end of the kernel log through syslog(2), which works in containers without /dev/kmsg. Needs CAP_SYSLOG.
 
-    There is no file descriptor to wait on, so this class only adds details to the kills that the BPF program reports.
+    syslog(2) offers no file descriptor that signals new lines, so this class cannot be used to wait for kills. It only
+    looks up the details of kills that the BPF program has already reported.
     """
 
     _READ_ALL, _SIZE = 3, 1 << 17

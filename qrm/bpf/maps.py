@@ -92,8 +92,8 @@ class HashMap:
     def __init__(self, fd: int, *, what: str = "the map") -> None:
         """Take ownership of `fd`. If this constructor raises, it closes `fd`. See also `create` and `open_pinned`."""
         self._fd = fd
-        # The lock keeps `close` from running during a libbpf call. Otherwise the call could act on an unrelated file
-        # that has reused the number of the closed descriptor.
+        # The lock keeps `close` from running during a libbpf call. Without it, `close` could free the descriptor's
+        # number, another thread could open a file under that number, and libbpf would act on that unrelated file.
         self._lock = threading.Lock()
         self._what = what
         try:

@@ -106,11 +106,14 @@ class RingBuffer:
         self._ring: int | None = call("ring_buffer__new", fd, self._callback, None, None, attempt="map a ring buffer")
 
     def fileno(self) -> int:
-        """Return a file descriptor that is readable while there are records."""
+        """Return a file descriptor that is readable while the ring buffer has unread data."""
         return self._fd
 
     def read(self) -> list[bytes]:
-        """Return the records that arrived since the last call, without blocking. The list is empty after `close`."""
+        """Return what the BPF program has written since the last call, one list item per write. Does not block.
+
+        The list is empty after `close`.
+        """
         if self._ring is not None:
             call("ring_buffer__consume", self._ring, attempt="read a ring buffer")
         records, self._records = self._records, []

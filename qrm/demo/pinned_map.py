@@ -66,7 +66,8 @@ def show_pinned_map(console: Console) -> None:
         readings.append(_read(pin))
         with _agent(_pods(changed, containers), pin, cgroup, bpffs):
             readings.append(_read(pin))
-        # The ID of a cgroup is its inode number. Before Linux 5.5, the upper 32 bits hold the inode's generation.
+        # The keys of the map are cgroup IDs, and the ID of a cgroup is its inode number. Before Linux 5.5, only the
+        # lower 32 bits of the ID are the inode number, so the lookup below tries those bits too.
         pods = {os.stat(f"{cgroup}/{container}").st_ino: pod for pod, container in containers.items()}
     names = {key: pods.get(key) or pods.get(key & 0xFFFFFFFF, "unknown") for each in readings for key in each.entries}
     for moment, reading, expected in zip(_MOMENTS, readings, (_PRIORITIES, _PRIORITIES, changed), strict=True):

@@ -35,7 +35,7 @@ _FRAME = 0.1
 _LARGEST_STEP = 10
 """The most MiB that the program "web shop" allocates between two display updates.
 
-Killing any one of the demo's programs frees more memory than this amount.
+Killing any one of the demo's programs frees more memory than this, so one such allocation causes at most one kill.
 """
 _TIMEOUT = 60.0
 
@@ -131,9 +131,9 @@ def _play(day: _Day, console: Console, seconds: float) -> None:
         end = time.monotonic() + _TIMEOUT
         while _SHOP not in killed and box.used(_SHOP) < _SHOP_NEEDS:
             view(_rows(day, box, killed), note)
-            # Let the shop program allocate only `step` MiB per display update. Otherwise the program would keep
-            # allocating while the demo process is paused. It could then cause a second OOM kill before the demo has
-            # updated the `oom_score_adj` values in response to the first kill.
+            # After each OOM kill, this loop must update the `oom_score_adj` values before the kernel kills again. So
+            # ask the shop program for only `step` MiB per iteration. If this process is delayed, the shop program then
+            # stops allocating too, and cannot cause a second kill too early.
             if more := min(step, missing):
                 box.grow(_SHOP, more, _FRAME)
                 missing -= more

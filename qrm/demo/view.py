@@ -42,14 +42,14 @@ class View(Protocol):
 
 @contextlib.contextmanager
 def live(console: Console, title: str, limit: int) -> Iterator[View]:
-    """Yield a view that redraws a chart in place. The last frame stays on the screen."""
+    """Yield a function that redraws a chart in place. The chart stays on the screen after the `with` block."""
     with Live(console=console, auto_refresh=False) as display:
         yield lambda rows, note: display.update(_picture(title, limit, rows, note), refresh=True)
 
 
 @contextlib.contextmanager
 def plain(console: Console, title: str, _limit: int) -> Iterator[View]:
-    """Yield a view that prints plain text: the note's lines that were not printed yet, and the programs' memory use."""
+    """Yield a function that prints the programs' memory use as plain text, with any new lines of the explanation."""
     known: set[str] = set()
 
     def show(rows: Sequence[Row], note: str) -> None:

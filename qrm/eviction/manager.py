@@ -132,8 +132,9 @@ class EvictionManager:
             self._problem = problem
             with self._condition:
                 if not self._stopping:
-                    # An eviction request can fail although the pod was evicted. So wait longer after a failure, to
-                    # give the pod cache time to show that eviction before the next pod is chosen.
+                    # An eviction request can fail on our side, for example by timing out, although the API server has
+                    # evicted the pod. So wait longer after a failure. This gives the pod cache time to show the
+                    # eviction, so that we do not evict a second pod needlessly.
                     self._clock.wait(self._condition, RETRY_SECONDS if problem else POLL_SECONDS)
                 if self._stopping:
                     return
@@ -161,8 +162,8 @@ class EvictionManager:
                 hold = f"memory is low, but {choice.reason}"
             else:
                 self._evict(choice, pods, memory.available)
-                # Return without clearing `_hold`, the last logged reason for postponing an eviction. Otherwise that
-                # reason would be logged again after each attempt to evict.
+                # `_hold` is the last logged reason for not evicting, and keeps that reason from being logged twice.
+                # Return here so that `_hold` is not reset, or the same reason would be logged after every attempt.
                 return
         if hold and hold != self._hold:
             _log.info("%s", hold)

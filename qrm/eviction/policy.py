@@ -44,14 +44,16 @@ class Hold:
 class _Eviction:
     at: float
     controller: tuple[str, str]
-    """The namespace and the UID of the evicted pod's controller.
+    """The controller of the evicted pod, such as its ReplicaSet, as (namespace, UID).
 
-    The UID alone would not be enough, because a pod in another namespace could name this UID in its owner reference.
+    The namespace is included because a pod in another namespace could copy the UID into its own owner reference, and
+    so pose as the replacement of the evicted pod.
     """
     present: frozenset[str]
     """The UIDs of the pods that were on the node at the time of the eviction.
 
-    A pod counts as a replacement for the evicted pod if both have the same controller and its UID is not in this set.
+    The set tells replacements from older pods. A pod replaces the evicted pod if it has the same controller, and its
+    UID is not in this set.
     """
 
 

@@ -65,8 +65,8 @@ class PodInfo:
     def estimated(self) -> Self:
         """Return a copy that describes the pod as running and as using exactly the memory that it requests.
 
-        A pod without a memory request is assumed to use one byte. The pod then counts as using more memory than it
-        requests, which is true of every running pod that requests no memory.
+        A pod without a memory request is assumed to use one byte. A real pod always uses some memory, so it exceeds a
+        request of 0, and the kubelet evicts it earlier for that reason. One byte gives the copy the same effect.
         """
         return replace(self, running=True, used=self.request or 1)
 
@@ -91,7 +91,8 @@ class PodInfo:
     def priority_applies(self) -> bool:
         """Whether the pod's OOM priority is taken into account for evictions.
 
-        The pod must hold memory, must not be critical, and must not have opted out with the priority `IGNORED`.
+        This is true if terminating the pod would free memory, the pod is not critical, and the pod has not opted out of
+        OOM priorities by asking for the priority `IGNORED`.
         """
         return self.holds_memory and not self.critical and self.pod.priority != IGNORED
 

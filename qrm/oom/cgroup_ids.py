@@ -12,7 +12,10 @@ from qrm.oom.running import score_adjs
 from qrm.pods import Pod
 
 _ROOT_INODE = 1
-"""The inode number of a hierarchy's real root. Inside a cgroup namespace, another cgroup appears as the root."""
+"""The inode number of the root cgroup of the whole machine.
+
+If the mounted root has another number, this process is in a cgroup namespace and sees only a part of the hierarchy.
+"""
 
 _AT_FDCWD = -100
 _libc = ctypes.CDLL(None)
@@ -58,9 +61,9 @@ class CgroupIds:
     def unlisted(self, pod: Pod) -> set[int]:
         """Return the IDs of a pod's cgroups that belong to no container in `pod.containers`. Call `find` first.
 
-        The cgroup of the pause process is left out, because killing that process frees no memory. A BPF map entry for
-        the pod's own cgroup would also cover the pause process. So the result includes the pod's own cgroup only if
-        processes run directly in that cgroup.
+        The pause process must not get an entry in the BPF map, because killing it frees no memory. So its cgroup is
+        left out. The pod's own cgroup is usually left out too, because an entry for it would apply to all cgroups below
+        it, including that of the pause process. It is included only if processes run directly in it.
         """
         found = set()
         for path in self._finder.unlisted(pod):

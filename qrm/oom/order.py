@@ -4,15 +4,17 @@ The kernel kills the process with the most points. A process gets points for the
 `oom_score_adj` adds as many points as one thousandth of all memory. So a process with the value 1000 has more points
 than any process with the value 0, no matter how much memory the latter uses.
 
-The containers with the lowest priority are called the next victims. Their `oom_score_adj` values are all raised by the
-same amount. The amount is chosen so that at least one victim's processes all have an `oom_score_adj` that is 1000
-higher than that of any other pod. When that victim is gone, the values of the remaining victims are raised further.
-When all victims are gone, the containers with the next higher priority become the victims.
+The containers with the lowest priority are called the victims, because the kernel should kill them next. Their
+`oom_score_adj` values are all raised by the same amount. The amount is chosen so that, in at least one victim, every
+process has an `oom_score_adj` that is 1000 higher than in any more important pod. When that victim is gone, the values
+of the remaining victims are raised further. When all victims are gone, the containers with the next higher priority
+become the victims.
 
-A native value is the `oom_score_adj` that a process would have without this package. Only the lowest native value in a
-container determines how far the container's values are raised. The node has assigned that lowest value, and a process
-cannot go below it. A higher native value cannot be trusted, because the tenant chose it. For example, the tenant might
-give a high value to a process that the OOM killer skips, such as a child between `vfork` and `exec`.
+A native value is the `oom_score_adj` that a process would have without this package. The processes of a container can
+have different native values, and only the lowest of them determines how far the container's values are raised. The node
+assigned that lowest value, and a process cannot go below it. Any higher value was chosen by the container itself, and
+could be a trick. For example, a container could give a high value to a process that the OOM killer skips, such as a
+child between `vfork` and `exec`. The container would look easy to kill, although its real processes are not.
 
 The calculation does not depend on memory usage. So the order of kills stays the same no matter which memory limit is
 reached, or how much a container grows.
@@ -34,8 +36,8 @@ HIGHEST = 1000
 GUARANTEED = -997
 """The lowest `oom_score_adj` of a container. The pause process, the runtime and the kubelet have lower values."""
 
-# Several processes of a container might need an `oom_score_adj` above the allowed maximum. `process_adjustments` then
-# spreads their values just below the maximum, so that they stay distinct. It goes at most this far below the maximum.
+# Raising a container's `oom_score_adj` values can push several of them past the maximum. Cutting them all off at 1000
+# would make them equal, so `process_adjustments` assigns 1000, 999, 998 and so on, down to `_STEPS` below the maximum.
 _STEPS = 3
 _PAGE = 4096  # The kernel counts pages, and rounds a thousandth of all memory down.
 
@@ -124,9 +126,9 @@ def adjustments(
     group the kernel kills in the same order as it would without priorities.
 
     :param starting: the priorities of pods that might start a container at any moment. Such a pod might also stay
-        pending, so it never changes the order of the running containers. A starting pod matters only if all running
-        containers have the same priority and the starting pod has a lower priority. The `oom_score_adj` values of the
-        running containers are then lowered before the pod starts.
+        pending, so it never changes the order of the running containers. It matters only if all running containers have
+        the same priority, and the starting pod has a lower one. In that case, the `oom_score_adj` values of the running
+        containers are lowered in advance, so that they are already protected when the less important pod starts.
     :param floor: a container's `oom_score_adj` is not lowered below this value
     """
     ordered = [container for container in containers if container.priority_applies]
@@ -139,10 +141,11 @@ def adjustments(
             pods.setdefault(container.uid or container.name, []).append(container)
     spans = {uid: (min(each.native for each in pod), max(each.highest for each in pod)) for uid, pod in pods.items()}
 
-    # `victims` are the containers with the lowest priority. A process in a victim might have raised its own
-    # `oom_score_adj`, and its value must stay above the values of the container's other processes. So raise the
-    # victims' values only to 1000 - `room`, where `room` is the headroom kept for such processes. To keep the distance
-    # to the victims, the values of all other pods must then drop by `room` too, but not below the minimum, `floor`.
+    # `victims` are the containers with the lowest priority. Normally their `oom_score_adj` is raised to the maximum of
+    # 1000. But one of their processes might have raised its own value, say by 100, in order to be killed first. To keep
+    # that process 100 ahead, the container's other processes are raised only to 900. `room` is this difference of 100.
+    # The more important pods must stay 1000 below the victims, so their values are lowered by an extra `room`. No value
+    # may drop below `floor`, and that limits how large `room` can be.
     granted = max((container.native for container in victims), default=0)
     desired_room = max((container.highest for container in victims), default=0) - granted
     room = max(0, min(desired_room, *(low - high - min(low, floor) for low, high in spans.values())))
@@ -160,8 +163,10 @@ def process_adjustments(natives: Iterable[int], value: int, ceiling: int = HIGHE
 
     A container can give its processes different values to tell the kernel which to kill first, as PostgreSQL does. To
     preserve that order, the lowest original value in `natives` becomes `value`, and the higher values are shifted by
-    the same amount, up to `ceiling`. If several values would reach `ceiling`, the highest few become `ceiling`,
-    `ceiling - 1` and so on. The new values are kept distinct so that each can later be mapped back to its original.
+    the same amount. For example, the original values 0 and 100 become 500 and 600 if `value` is 500.
+
+    No new value exceeds `ceiling`. If several values would, the highest few become `ceiling`, `ceiling - 1` and so on.
+    They are kept distinct because the agent later looks up a process's original value by its current value.
     """
     descending = sorted(set(natives), reverse=True)
     shift = value - min(descending, default=value)

@@ -21,12 +21,12 @@ from qrm.oom.order import EXEMPT, GUARANTEED, HIGHEST, Container
 from qrm.pods import Pod
 
 NATIVE = "user.qrm.oom_score_adj"
-"""The name of the extended attribute in which a container's cgroup records how to undo the agent's changes.
+"""The name of an extended attribute of a container's cgroup, in which the agent saves the original `oom_score_adj`.
 
 The attribute contains {current `oom_score_adj`: original `oom_score_adj`} as JSON. It exists as long as the container
-does, so it survives a restart of the agent. The mapping is not keyed by process ID, because a new child process
-inherits its parent's changed value, and the child's value must be restored too. The function `native_values` describes
-what happens to an `oom_score_adj` that is not in the mapping.
+does, so it survives a restart of the agent. The keys are values and not process IDs, because a process that is forked
+later inherits its parent's changed value. The agent can restore such a process without having seen it before. The
+function `native_values` describes what happens to an `oom_score_adj` that is not in the mapping.
 """
 
 
@@ -42,14 +42,14 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
     cgroups = finder.find(container for pod in pods for container in pod.containers.values())
     found, hidden = [], 0
     for pod in pods:
-        # A container that has just started may be listed under its ID, because `StartWatcher.complete` does not know
-        # its name. Leave such IDs out of the names to display.
+        # If a container has started but is not yet in the pod's status, its name is unknown, and `pod.containers` has
+        # the container's ID in place of the name. Collect only the real names, for use in display names.
         names = {name for name, container in pod.containers.items() if name != container}
         paths = {cgroups[container]: name for name, container in pod.containers.items() if container in cgroups}
         for path in (*paths, *finder.unlisted(pod)):
             name, listed = paths.get(path), processes(path)
-            # If a container's cgroup exists but lists no processes, the processes might be in a PID namespace that we
-            # cannot see. If the cgroup is gone, the container has just ended.
+            # Count the containers whose processes seem to be hidden in a PID namespace that we cannot see. The cgroup
+            # of such a container exists, but lists no processes. A container whose cgroup is gone has simply ended.
             hidden += name is not None and not listed and os.path.exists(path)
             alive = [pid for pid in listed if pid not in dying]
             scores = score_adjs(alive)
@@ -81,10 +81,11 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
 def native_values(stored: Mapping[int, int], scores: Mapping[int, int]) -> dict[int, int]:
     """Return {process ID: the `oom_score_adj` that the process would have without the agent}.
 
-    If a process's current value is not in `stored`, this function assumes that the process chose the value itself, and
-    returns the value unchanged. The exception is a current value below the container's original `oom_score_adj`, which
-    the node assigned. A process can get such a low value only because the agent has lowered the container's value, so
-    the container's original value is returned instead.
+    A current value that is a key of `stored` was written by the agent, and is translated back. Any other value was
+    presumably chosen by the process itself, and is returned unchanged.
+
+    However, no result is below the `oom_score_adj` that the node originally gave to the container. A process can get
+    below that value only after the agent has lowered the container's values, so it could not do so without the agent.
 
     :param stored: {current value: original value}, as `stored_natives` returns it for the container
     :param scores: {process ID: current value}

@@ -33,7 +33,10 @@ logger = logging.getLogger(__name__)
 _PASSES = 5
 
 _DYING_SECONDS = 2.0
-"""For how many seconds the processes of a container that seems to have ended count as exiting, even without SIGKILL."""
+"""For how many seconds after an OOM kill the adjuster ignores the processes that it expects to exit.
+
+After that time, a process that still exists is ignored only if it has received SIGKILL.
+"""
 
 _AT_ONCE = 32
 """How many processes per container the adjuster reads or changes right after a kill or an `exec`.
@@ -63,17 +66,20 @@ class ScoreAdjuster:
         self.containers: tuple[Container, ...] = ()
         """The running containers.
 
-        The method `on_kills` removes the containers that a kill has ended. The function `qrm.oom.verdict.judge`, which
-        analyses a kill, needs the ended containers too. So read this attribute for `judge` before you call `on_kills`.
+        The method `on_kills` removes the containers that a kill has ended. To analyse a kill with
+        `qrm.oom.verdict.judge`, read this attribute before you call `on_kills`, while the killed container is in it.
         """
         self.rejected: set[str] = set()
         """The names of the containers whose `oom_score_adj` could not be lowered for lack of CAP_SYS_RESOURCE."""
         self._finder = CgroupFinder(root)
         self._lock = threading.Lock()  # `on_kills` may be called while another method runs
-        self._changes = 0  # incremented when containers are dropped, so that `sync` can detect that its data is stale
+        # Incremented when a container is removed from `containers`. `sync` reads the cgroups without holding the lock,
+        # and reads them again if this number has changed in the meantime.
+        self._changes = 0
         self._values: dict[Container, int] = {}
         self._victims: set[Container] = set()
-        # A lowest-priority container joins this set once we have written the `oom_score_adj` of each of its processes.
+        # The lowest-priority containers in which we have written the `oom_score_adj` of every process at least once.
+        # After such a write, a process cannot lower its own value.
         self._pinned: set[Container] = set()
         # The lowest `oom_score_adj` to assign. It becomes 0 once the kernel has rejected an attempt to lower a value.
         self._floor = GUARANTEED
@@ -111,16 +117,17 @@ class ScoreAdjuster:
         with self._lock:
             self._remember_dying(killed)
             hit = [container for container in self.containers if not container.processes.keys().isdisjoint(killed)]
-            # If no known container has a killed process (`hit` is empty), the process started after the last sync. In
-            # that case, check whether one of the lowest-priority containers has ended.
+            # `hit` is empty if the killed process started after the last sync, so that we do not know its container.
+            # The kernel most likely chose a container with the lowest priority, so check those containers in that case.
             ended = {container for container in hit or self._victims if self._ends_with(container, killed)}
             if not ended:
                 return
             self._changes += 1
             self.containers = tuple(container for container in self.containers if container not in ended)
             before = self._values
-            # If the remaining containers differ in priority, only raise the `oom_score_adj` of the lowest-priority
-            # containers. The next kill can come at any moment, so there is no time to lower the values of the rest.
+            # A full update raises the `oom_score_adj` of the lowest-priority containers, and lowers it in all others.
+            # The next kill can come at any moment, so if the remaining containers differ in priority, do only the
+            # raising now. The next `sync` does the lowering.
             self._plan(0 if next_victims(self.containers) else self._floor)
             if self._victims:
                 self._values |= {each: before[each] for each in self._values.keys() - self._victims if each in before}
@@ -178,9 +185,9 @@ class ScoreAdjuster:
         self._starting = {pod.uid: pod.priority for pod in pods if pod.starting}
         present = {container.cgroup for container in self.containers}
         left = [container for container in before if container.cgroup not in present]
-        # For the containers passed as `just_read`, `_plan_and_apply` reuses the `oom_score_adj` values that this sync
-        # has read. Leave out new containers, because the runtime might still have been setting their values during
-        # that read, for example for the pause process.
+        # `_read` has just read the `oom_score_adj` of every process. Pass the containers as `just_read`, so that their
+        # values are not read a second time. Containers that are new in this sync must be read again, because the
+        # runtime might have been in the middle of setting their values, for example for the pause process.
         self._plan_and_apply(left, just_read=set(found).intersection(before))
         if self.rejected and not rejected:
             logger.warning(
@@ -204,8 +211,8 @@ class ScoreAdjuster:
         try:
             self._apply([*self.containers, *left], just_read=just_read)
         finally:
-            # The planned `oom_score_adj` of the lowest-priority containers assumes that the values of all other
-            # containers can be lowered. If the kernel has rejected lowering a value, plan again with 0 as the minimum.
+            # `_plan` assumed that we may give negative `oom_score_adj` values to the more important containers. If the
+            # kernel has rejected such a value, compute all values again, this time without lowering any below 0.
             if self.rejected and self._floor < 0:
                 self._floor, self.rejected = 0, set()
                 self._plan_and_apply(())
@@ -270,8 +277,9 @@ class ScoreAdjuster:
             chosen = (native for pid, native in natives.items() if native > container.native and pid not in self._dying)
             values = process_adjustments({container.native, *chosen}, value, ceiling)
             # A process can lower its own `oom_score_adj`, but not below the value that a privileged process last wrote.
-            # A process in a lowest-priority container might already have raised its own value to the planned value.
-            # Write the planned value once anyway, so that the process cannot lower its `oom_score_adj` afterwards.
+            # A process in a lowest-priority container could exploit this: it raises its own value to the one that we
+            # want, so that we skip the write, and later lowers the value to escape the kill. To prevent that, write to
+            # each process of such a container once, even if its value is already right.
             pin = victim and container not in self._pinned
             if _rewrite(path, values, natives, scores, pin=pin, partly=partly):
                 if victim and not partly:
@@ -280,8 +288,8 @@ class ScoreAdjuster:
                     self.rejected.add(container.name)
                 return
             self.rejected.add(container.name)
-            # The kernel rejected the planned `oom_score_adj`. Restore the original values, so that the container does
-            # not keep values that were written for an earlier priority.
+            # The kernel rejected the new `oom_score_adj`. The processes might still have values that we wrote when the
+            # priorities were different. Those values are wrong now, so restore the original values.
             scores = score_adjs(scores if partly else processes(path))
         if not _rewrite(path, {}, natives, scores, pin=False, partly=partly):
             self.rejected.add(container.name)
@@ -320,7 +328,8 @@ def _rewrite(
             native = natives.get(pid, both.get(score, score))
             if (value := values.get(native, native)) != score or pin:
                 wrong.append((value, pid))
-        # Save the original values on the cgroup before changing any process, in case the agent is killed halfway.
+        # Save the original values in an extended attribute of the cgroup before changing any process. If the agent is
+        # killed halfway, it can then restore the values after its restart.
         if stored != both and (wrong or partly):
             _store_natives(cgroup, stored := both)
         # The kernel rejects only values that are too low. Write the lowest value first, to notice a rejection early.

@@ -124,9 +124,9 @@ class StartWatcher:
             offset += _EVENT.size + length
             if mask == _IN_MODIFY and watch in self._members:
                 path = self._members[watch]
-                # A process has joined this container. Schedule the method `entered` to report the container once after
-                # each delay in `_REPEATS`. If earlier reports are still scheduled, postpone the new reports, so that a
-                # flood of inotify events cannot make the reports more frequent.
+                # A process has joined this container. Schedule the method `entered` to return the container once after
+                # each delay in `_REPEATS`. If the container is already scheduled, start the new series one polling
+                # interval later. Otherwise, a flood of inotify events would make `entered` return it without pause.
                 first = now + _POLL_SECONDS if path in self._due else now
                 self._due[path] = sorted([*self._due.get(path, ())[:1], *(first + delay for delay in _REPEATS)])
             else:

@@ -63,7 +63,8 @@ class Syncer:
         self._missed: frozenset[int] = frozenset()
         self._pods: Collection[Pod] = ()
         self._ids: Mapping[str, int] = {}  # {container ID: cgroup ID} for the containers of `_pods`
-        self._removed: set[str] = set()  # UIDs of removed pods; for a moment, `sync` may still be called with them
+        # The UIDs that were passed to `remove`. The pod list can lag behind, so `sync` must skip these pods.
+        self._removed: set[str] = set()
 
     def sync(self, pods: Collection[Pod]) -> None:
         """See `Backend.sync`.
@@ -101,12 +102,13 @@ class Syncer:
             )
 
     def remove(self, uid: str) -> None:
-        """See `Backend.remove`. This method also finds the pod's entries after a restart of the agent."""
+        """See `Backend.remove`. The pod's entries are deleted even if they were written before the agent restarted."""
         self._removed.add(uid)
         priorities = self._maps.current()
         entries = dict(priorities.items()).keys()
         cgroups = self._cgroups.of_pod(uid)
-        # Also delete the entries of cgroups that no longer exist, because they may have belonged to this pod.
+        # The pod's cgroups may already be gone, and then we cannot tell which map entries were the pod's. So delete
+        # every entry whose cgroup no longer exists.
         gone = entries - cgroups.all if cgroups.all else frozenset()
         known = {key for pod in self._pods if pod.uid == uid for key in self._entries_of(pod)}
         for key in entries & (cgroups.of_pod | gone | known):

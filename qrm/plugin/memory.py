@@ -18,8 +18,8 @@ from qrm.errors import InvalidRequest, NotEnoughMemory
 from qrm.plugin.placement import Placement
 from qrm.plugin.topology import NumaNode
 
-# The maximum number of NUMA node sets that are considered as hints. This is enough for every possible set on a machine
-# with up to 12 NUMA nodes. On larger machines, the largest sets are not tried.
+# The plugin tells the resource manager on which combinations of NUMA nodes a container fits, and tries at most this
+# many combinations. That covers a machine with 12 NUMA nodes. On larger machines, the largest combinations are skipped.
 _MOST_SETS = 2**13
 
 
@@ -209,7 +209,7 @@ class NodeMemory:
         return _Usage(self, (allocation for allocation in self._allocations() if allocation is not current))
 
     def _grow(self, request: Request, current: Allocation) -> Allocation:
-        """Return the allocation of a bound container. Enlarge the allocation if the container now requests more memory.
+        """Return the allocation of a container that is bound to NUMA nodes, enlarged if the request has grown.
 
         The allocation can only grow on its current NUMA nodes, because the container's memory cannot be moved.
         """
@@ -223,7 +223,8 @@ class NodeMemory:
     def _validate_hint(self, request: Request, hint: Collection[int]) -> tuple[int, ...]:
         """Return the NUMA nodes of the hint if the container fits there."""
         nodes = tuple(sorted(set(hint)))
-        # The topology manager's policy single-numa-node sends an empty hint when it has chosen all NUMA nodes.
+        # The topology manager's policy single-numa-node sends an empty hint when it has chosen all NUMA nodes. On a
+        # machine with only one NUMA node, an empty hint therefore means that node.
         if not nodes and len(self.numa) == 1:
             nodes = (self.numa[0].id,)
         if not nodes:
@@ -265,7 +266,7 @@ class NodeMemory:
 
 
 class _Usage:
-    """The combined memory use of all containers. While a request is checked, the requesting container is left out."""
+    """The combined memory use of containers. To check whether a request fits, pass all containers but the requester."""
 
     def __init__(self, memory: NodeMemory, allocations: Iterator[Allocation]) -> None:
         self.numa = {node.id: node for node in memory.numa}

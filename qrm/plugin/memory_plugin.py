@@ -121,8 +121,9 @@ class MemoryPlugin:
             self._missing = {uid: self._missing.get(uid, now) for uid in missing}
             gone = [uid for uid, since in self._missing.items() if now - since >= MISSING_FOR]
         running = set(filter(self._is_running, gone))
-        # Checking whether a pod is running is slow. So restart the timer of the pods that turned out to be running,
-        # which delays their next check by MISSING_FOR seconds.
+        # A pod can be missing from `pods` and yet be running, and then it keeps its memory. `_is_running` is slow, so
+        # do not repeat it in every sync. Treat such a pod as missing only since now, which postpones its next check by
+        # MISSING_FOR seconds.
         self._missing |= dict.fromkeys(running, now)
         gone = [uid for uid in gone if uid not in running]
         if gone:

@@ -42,8 +42,9 @@ def placement_of(annotations: Mapping[str, str], *, ceiling: int = LAST) -> tupl
     """Return the placement of a pod's containers, and whether they use their NUMA nodes exclusively.
 
     The QoS level `system_cores` is privileged. The requests of its pods are not counted against the node's memory, and
-    these pods may use NUMA nodes to which other pods are bound. So a pod gets these privileges only if `ceiling` is
-    high enough to allow a `system_cores` priority. Otherwise, a `system_cores` pod is placed like a `shared_cores` pod.
+    these pods may use NUMA nodes to which other pods are bound. Any pod can claim this level in an annotation. So the
+    privileges are granted only if the pod is allowed to have an OOM priority in the range of `system_cores`, according
+    to `ceiling`. A `system_cores` pod without that permission is placed like a `shared_cores` pod.
 
     :param ceiling: the highest priority that the pod may have
     :raises QrmError: the annotations are invalid, or ask for something that is not supported

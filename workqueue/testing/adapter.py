@@ -52,7 +52,7 @@ class QueueCapabilities:
 
 
 class QueueAdapter(ABC):
-    """Creates a new queue for one Hypothesis example, and forwards the test's calls to that queue.
+    """Creates a new queue for one test case that Hypothesis generates, and forwards the test's calls to that queue.
 
     Every adapter must implement `add`, `get`, `done` and `shut_down`. The other methods are required only for the
     features that are enabled in `QueueCapabilities`. All methods are called from the test's thread and must not block.
@@ -181,9 +181,9 @@ class QueueAdapter(ABC):
         return {}
 
     def close(self) -> None:  # noqa: B027 - most adapters have nothing to free
-        """Free the adapter's resources at the end of a Hypothesis example.
+        """Free the adapter's resources. Called at the end of each test case that Hypothesis generates.
 
-        Unless the example failed, all calls started by `start_get` or `start_drain` have ended before `close` runs.
+        If the test case passed, all calls started by `start_get` or `start_drain` have ended before `close` runs.
         """
 
 

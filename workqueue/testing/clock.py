@@ -128,7 +128,7 @@ class FakeClock(Clock):
         waiting = True
 
         def expire() -> None:
-            # Do nothing if the wait has already ended, or if an earlier `advance` is about to end it.
+            # End the wait by making the `asyncio.timeout` below expire now, unless the wait is over or already expired.
             if waiting and not limit.expired():
                 limit.reschedule(loop.time())
 
@@ -152,8 +152,8 @@ class FakeClock(Clock):
     def _enter(self, timeout: float, wake: Callable[[], None]) -> _Sleeper | None:
         """Register a thread or task that begins to wait, or return None if its timeout has already passed."""
         with self._changed:
-            # The timeout counts from when this thread last called `now()`.
-            # Forget that time, so that no later wait uses it.
+            # The timeout counts from this thread's last call of `now()`, whose result is saved in `_last_read`. Remove
+            # the saved result, because it must apply to this wait only.
             read_at = self._last_read.__dict__.pop("value", self._now)
             sleeper = _Sleeper(read_at, validate_seconds(timeout), wake)
             if sleeper.is_due(self._now):

@@ -51,17 +51,17 @@ def queue_machine(
 
     Run the result like any Hypothesis state machine. Either call `run_state_machine_as_test(machine, settings=...)`, or
     define `TestMyQueue = machine.TestCase` for pytest and unittest, and set `TestMyQueue.settings`. With an in-memory
-    queue, a step takes about a millisecond. A hundred examples of 50 steps find most bugs.
+    queue, a step takes about a millisecond. A hundred random sequences of 50 steps find most bugs.
 
-    :param make_adapter: a function or an adapter class that is called for each Hypothesis example, and returns an
-        adapter with a new, empty queue
+    :param make_adapter: a function or an adapter class that returns an adapter with a new, empty queue. It is called
+        once for each sequence of steps that Hypothesis generates
     :param capabilities: the features that the queue supports; by default all features of `WorkQueue`
     :param max_priority_age: the queue's `max_priority_age` in seconds, or None if the queue orders strictly by
         priority. Choose a few seconds, so that items often reach that age
     :param retry_delay: a function that takes an item's number of earlier failures, and returns the delay in seconds
         that the queue's rate limiter should choose. By default, the delay doubles from 1 s up to 1000 s
     :param call_timeout: how many real seconds to wait for a blocking call that is expected to end
-    :raises TypeError: on the first example, if the adapter lacks a method that the capabilities need
+    :raises TypeError: when the state machine first runs, if the adapter lacks a method that the capabilities need
     """
     given = QueueCapabilities() if capabilities is None else capabilities
     ages = max_priority_age if given.priorities and given.order else None
@@ -94,7 +94,8 @@ class _Settings:
 class _Get:
     """A call of `get` that is waiting for an item.
 
-    All calls that wait at the same time have the same deadline, so it does not matter which call receives an item.
+    The test cannot know which of several waiting calls the queue will give an item to. So it gives the same deadline to
+    all calls that wait at the same time, which makes the calls interchangeable.
     """
 
     call: Call[list[int] | None]
@@ -112,7 +113,8 @@ class _Drain:
 
 NONE = st.none()
 PRIORITIES = NONE | st.integers(-2, 2)
-# Delays and clock steps are whole seconds, but timeouts are not, so that no item becomes due exactly at a timeout.
+# Delays and clock steps are whole seconds, and timeouts end in .5. This keeps an item from becoming due at the very
+# moment when a `get` times out, in which case both outcomes would be correct.
 TIMEOUTS = NONE | st.sampled_from((0.5, 1.5, 2.5, 3.5, 4.5))
 
 
@@ -230,7 +232,10 @@ class _QueueMachine(RuleBasedStateMachine):
     @precondition(lambda self: self.settings_of_queue.max_priority_age is not None and self.model.ready())
     @rule(item=item_drawn, seconds=_from_machine(_seconds), count=st.integers(1, 2 * AGEING_INTERVAL))
     def flood(self, item: int, seconds: int, count: int) -> None:
-        """Add and process a high-priority item repeatedly, so that only `max_priority_age` gives others a turn."""
+        """Repeatedly add and process a high-priority item, to check that `max_priority_age` keeps others from starving.
+
+        The clock is first advanced by `seconds`, so that the items that are already ready grow older.
+        """
         self.advance(seconds)
         for _ in range(count):
             self.add(item, 3)
@@ -343,7 +348,7 @@ class _QueueMachine(RuleBasedStateMachine):
             self.check_drains(ended=True)
 
     def teardown(self) -> None:
-        """Unless the example failed, process the remaining items, and check that none is lost and no call hangs."""
+        """Unless the test has failed, process the remaining items, and check that none is lost and no call hangs."""
         try:
             if not self.broken:
                 self.process_remaining()

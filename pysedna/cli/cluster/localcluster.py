@@ -90,7 +90,8 @@ def command(
         raise click.UsageError("--image, --directory and --allow-root need --processes")
     status = 0
     if program:
-        # Install a no-op handler. Without a handler, macOS may discard SIGCHLD even while the signal is blocked.
+        # `_run` waits for SIGCHLD to learn that the program has exited. macOS may discard a SIGCHLD that has no
+        # handler, even while the signal is blocked, so install a handler that does nothing.
         signal.signal(signal.SIGCHLD, lambda *_: None)
         # Block SIGCHLD before other threads start. Otherwise the signal could be delivered to any of those threads.
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
@@ -139,7 +140,8 @@ def _run(program: tuple[str, ...], kubeconfig: Path) -> int:
     while not ended:
         if signal.sigwait([*STOP_SIGNALS, signal.SIGCHLD]) in (signal.SIGTERM, signal.SIGHUP):
             os.kill(process, signal.SIGTERM)
-        # Do not block in `waitpid`. The SIGCHLD may have come from a pod's process while the program is still running.
+        # The signal does not prove that the program has exited: the processes of pods are our children too, and cause
+        # a SIGCHLD when they exit. So check on the program without blocking.
         ended, code = os.waitpid(process, os.WNOHANG)
     status = os.waitstatus_to_exitcode(code)
     return status if status >= 0 else 128 - status

@@ -99,8 +99,8 @@ def file_or_module(context: click.Context, argument: click.Parameter, value: str
 class ControllerModule:
     """The Python module that a `ModuleLocation` refers to. The constructor imports the module.
 
-    If the module's code raises an exception, the process prints the usual traceback, without the frames of pysedna,
-    and exits.
+    If the module's code raises an exception, the process prints a traceback and exits. The traceback leaves out the
+    calls inside pysedna.
     """
 
     def __init__(self, source: ModuleLocation) -> None:
@@ -161,7 +161,7 @@ def _import_file(file: Path) -> ModuleType:
 def _own_traceback() -> Iterator[None]:
     try:
         yield
-    except Exception as error:  # noqa: BLE001 - shown as Python shows it
+    except Exception as error:  # noqa: BLE001 - any error in the user's code is printed with its traceback
         from informers.support import add_install_hint
 
         add_install_hint(error)

@@ -80,9 +80,10 @@ def command(**values: Any) -> None:
     same permissions as the operator, because each write is sent to the API server as a dry run.
 
     Your functions are really executed. Writes through pysedna's clients become dry runs. Exec requests, proxy requests
-    and raw writes are blocked. So are lifespans, other network connections and subprocesses. If something is blocked,
-    the object is reported as not previewed. Finalizers, tasks, runnables and the webhooks of CONTROLLER do not run. Log
-    messages and printed output are discarded.
+    and writes with Client.raw are blocked. Lifespans (the operator's startup and cleanup code), other network
+    connections and subprocesses are blocked too. If a reconcile does something that is blocked, its object is reported
+    as "not previewed". Finalizers, tasks, runnables and the webhooks of CONTROLLER do not run. Log messages and printed
+    output are discarded.
 
     Some side effects cannot be blocked: file access, processes that multiprocessing spawns, libraries that connect
     from C (such as psycopg, grpcio and uvloop), and programs that find the cluster without $KUBECONFIG. Your code
@@ -150,8 +151,8 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
 
     restrict_process(dry_run, allow_side_effects=options.allow_side_effects, kubeconfig=options.kubeconfig)
     with connect(options.kubeconfig, options.context) as client:
-        # The function `restrict_process` blocks all connections except those to the cluster, but it has to learn from a
-        # request which connections lead to the cluster. So send one request before the operator's code runs.
+        # `restrict_process` blocks all network connections except those to the cluster. It learns which connections
+        # lead to the cluster by observing a request. So send one request before the operator's code runs.
         client.raw("GET", "/version")
         module, name = ControllerModule(options.controller), options.name or options.controller.default_name
         # Check that each namespace exists. Otherwise a misspelled namespace would only be reported as empty.
@@ -168,8 +169,8 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
             try:
                 previews = [runner.preview(target) for target in _with_progress(targets, terminal)]
             except ControllerError as error:
-                # One of the operator's functions hangs. If that function is async, leaving the `with` block would wait
-                # for it, so exit immediately.
+                # One of the operator's functions hangs. Exit the process without any cleanup, because the cleanup of
+                # the enclosing `with` block waits for async functions, and could therefore hang too.
                 click.echo(f"error: {error}", terminal)
                 os._exit(_ERROR)
             others = runner.other_names(targets) if any(each.changes or each.error for each in previews) else []
@@ -182,10 +183,10 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
 
 
 def _without_objects(targets: Sequence["Target"], options: DiffOptions) -> list["Preview"]:
-    """Return an error for each selected namespace that has no objects to reconcile.
+    """Return an error for each namespace in --namespace that has no objects to reconcile.
 
-    If no namespace is selected, the whole cluster is checked instead. Without these errors, a wrong context or
-    namespace would be reported as "no changes".
+    Without --namespace, return an error if the whole cluster has no such objects. These errors help a user who has
+    chosen the wrong context or namespace, and who would otherwise just see "no changes".
     """
     from pysedna.controller.diff.report import Preview
 
@@ -260,7 +261,7 @@ def _change_lines(change: "Change") -> Iterator[str]:
 
 def _field_lines(field: "FieldChange") -> list[str]:
     old, new = _lines(field.old), _lines(field.new)
-    if old == new or not (old and new):  # two different secret values are equal after they have been redacted
+    if old == new or not (old and new):  # a changed secret looks the same before and after, because it is redacted
         return [*(f"- {line}" for line in old), *(f"+ {line}" for line in new)]
     lines = [*difflib.unified_diff(old, new, n=2, lineterm="")][3:]  # without the headers
     return ["  ..." if line.startswith("@@") else f"{line[0]} {line[1:]}" for line in lines]

@@ -46,10 +46,13 @@ def field_hints(manager: Manager, crds: Sequence[Json]) -> list[str]:
 class ClusterHints:
     """A runnable that logs a hint if a required CRD is missing from the cluster or lacks a required field.
 
-    `crds` are the CRDs that the controller module defines. The runnable detects a missing CRD from the state of the
-    manager's caches, so the detection also works if the API server is unreachable at first. If the manager uses a model
-    class whose CRD is not in `crds`, the runnable reads that CRD from the cluster and compares its fields with the
-    fields of the class. If reading the CRD is forbidden, the comparison is skipped.
+    `crds` are the CRDs that the controller module defines.
+
+    The runnable notices a missing CRD when one of the manager's caches reports that the API server does not serve its
+    kind. The caches keep retrying, so this works even if the API server is unreachable at first.
+
+    If the manager uses a model class whose CRD is not in `crds`, the runnable reads that CRD from the cluster and
+    compares its fields with the fields of the class. If reading the CRD is forbidden, the comparison is skipped.
     """
 
     def __init__(self, manager: Manager, crds: Sequence[Json]) -> None:
@@ -92,7 +95,7 @@ class ClusterHints:
 
 
 def add_hints(manager: Manager, crds: Sequence[Json]) -> None:
-    """Log the hints that follow from `crds` alone. Add a runnable that logs the hints that depend on the cluster."""
+    """Log a hint for each model field that `crds` lack, and add a `ClusterHints` runnable to check the cluster."""
     for hint in field_hints(manager, crds):
         _log.warning("%s", hint)
     manager.add(ClusterHints(manager, crds), needs_leadership=False, needs_caches=False)

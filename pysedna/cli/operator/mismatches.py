@@ -16,8 +16,9 @@ import msgspec
 from informers import Json
 
 _IN_EVERY_KIND = ("apiVersion", "api_version", "kind", "metadata")
-# If a class inherits a field from one of the packages below, the field is not checked against the CRD. A CRD may omit
-# the fields of pysedna's `Status`, and the models of lightkube and the Kubernetes client might be newer than the CRD.
+# If a class inherits a field from one of the packages below, we do not report that the CRD lacks the field. The fields
+# of pysedna's `Status` are optional in a CRD. The models of lightkube and of the Kubernetes client may have fields that
+# were added to Kubernetes after the CRD was written.
 _LIBRARIES = ("pysedna.controller.", "lightkube.", "kubernetes.")
 
 
@@ -39,7 +40,7 @@ def _compare(hint: Any, schema: Json, path: str) -> Iterator[str]:
     elif isinstance(origin, type) and issubclass(origin, Collection):
         if arguments and "items" in schema:
             yield from _compare(arguments[0], schema["items"], f"{path}[]")
-    else:  # for a union, report only the member with the fewest mismatches
+    else:  # for a union such as `A | B`, check each type, and report on the type that matches the schema best
         members = [each for each in (arguments[:1] if origin is Annotated else arguments) if each is not type(None)]
         yield from min((list(_compare(member, schema, path)) for member in members), key=len, default=[])
 

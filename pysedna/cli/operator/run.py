@@ -159,11 +159,11 @@ def _run(options: RunOptions) -> None:
     controllers = ControllerModule(options.controller)
 
     def setup(manager: "Manager") -> None:
-        # The `setup` function of the user's module might send requests for the kinds that the module defines. So before
-        # calling that function, install the single-version CRDs from the module's variable `CRD`. The other CRDs must
-        # wait until `setup` has run. A CRD in another variable might be the child of a reconciler, and a CRD with
-        # several versions might need the conversion webhook. We know which CRDs are children, and which need the
-        # webhook, only after `setup` has run.
+        # The CRDs are installed in two steps, before and after the `setup` function of the user's module runs. That
+        # function might send requests for the module's own kinds, so we install CRDs first where possible. Two groups
+        # of CRDs must wait, because they depend on what the function registers:
+        # - A CRD outside the module's variable `CRD` might be a child that a reconciler creates by itself.
+        # - A CRD with several versions might have to be configured with a conversion webhook.
         named = crds_in(controllers.variables.get("CRD")) if options.install_crds else []
         early = [crd for crd in named if len(crd["spec"]["versions"]) == 1]
         _install(manager.client, early)
@@ -220,7 +220,8 @@ def _serve_webhooks(
     if options.local and (paths or options.reload):
         from pysedna.testing import local_webhooks
 
-        # `keep=True` leaves the webhooks registered during a reload, so that no write can bypass them.
+        # With --reload, this process exits whenever the code changes. `keep=True` leaves the webhook configurations in
+        # the cluster until the next process starts, so that no write can bypass the webhooks in between.
         with control_plane_errors():
             servers.enter_context(local_webhooks(manager, crds=crds, keep=True))
         if paths:
@@ -289,9 +290,10 @@ def _restart_on_change(options: RunOptions, locations: Sequence[Path]) -> None:
         return min((os.path.relpath(path, directory) for directory in directories), key=len)
 
     def needs_restart(change: Change, path: str) -> bool:
-        # If the controller is not in a package, only Python files cause a restart, because other files might be logs.
-        # The default filter of watchfiles ignores all paths that contain .venv. Give the filter a relative path, so
-        # that a package installed in .venv is still watched.
+        # If the controller is a single file, we watch its whole directory, which may also contain logs. In that case,
+        # only changes to Python files cause a restart.
+        # The controller's package may be installed in .venv, but the default filter of watchfiles ignores every path
+        # that contains ".venv". So pass the filter a path that is relative to the watched directory.
         return (bool(packages) or path.endswith(".py")) and is_relevant(change, relative(path))
 
     stop = threading.Event()

@@ -205,8 +205,8 @@ def command(
         if http:
             alive: dict[str, Check] = {"sync": node.agent.check_alive}
             health = HealthServer(http, {"healthz": alive, "readyz": {**node.checks(), **checks}}, registry)
-            # Serve HTTP without the agent's real-time priority, so that a flood of requests cannot take a processor
-            # away from the pods.
+            # The agent runs with real-time priority, and new threads inherit that priority. Start the HTTP server with
+            # normal priority, so that a flood of requests cannot take CPU time away from the pods.
             with normal_priority():
                 health.start()
             stack.callback(health.stop)

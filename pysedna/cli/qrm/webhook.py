@@ -84,8 +84,9 @@ def command(
     set_up_logging(log_level)
     with one_line_errors():
         pair = Certificate(certificate, key)
-        # Check that the certificate is valid for the Service. Otherwise the API server could not call the webhook, and
-        # with the failure policy Ignore it would silently admit all pods.
+        # Check that the certificate is valid for the DNS name of the webhook's Service. With a wrong certificate, each
+        # call from the API server to the webhook fails. With `failurePolicy: Ignore`, the API server then admits all
+        # pods unchecked, so the mistake could go unnoticed.
         if print_config:
             pair.check(f"{NAME}.{namespace}.svc")
     if print_config:

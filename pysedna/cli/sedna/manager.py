@@ -124,8 +124,8 @@ def command(
         "storage_initializer_image": storage_initializer_image or None,
         "hub_image": hub_image or None,
     }
-    # Edge nodes authenticate with the service account that --edge-account names. Worker pods must not use that account,
-    # because a worker could then impersonate its node.
+    # Edge nodes authenticate with tokens of the service account that --edge-account names. A worker pod that ran with
+    # this account would get such a token, and could impersonate its node. So forbid the account for worker pods.
     if edge_layer.edge_account:
         reserved_accounts += (edge_layer.edge_account,)
     job_options = JobOptions(
@@ -158,4 +158,4 @@ def _warn_without_crds(manager: "Manager") -> None:
             _log.warning("the kind %s is not installed; run: pysedna crds | kubectl apply -f -", controller.kind[1])
             return
         except InformersError:
-            return  # the manager tries again, and reports this failure
+            return  # only the hint is lost: the manager retries the lookup when it starts, and reports any failure

@@ -69,9 +69,9 @@ def follow(last: Stall | None, workload: Object, state: Readiness, reported: str
         return None
     now, stall = attempt.clock.now(), last
     if stall is None or (stall.workload.uid, stall.workload.generation) != (workload.uid, workload.generation):
-        # After an operator restart, the owner's status may already say why this workload is unready. Keep that cause
-        # and verify it at once. Otherwise we would remove the cause from the status, only to add it again as soon as we
-        # have examined the workload's pods.
+        # After an operator restart, we have no `Stall` in memory, but the owner's status may already say why this
+        # workload is unready. Take that explanation over, and examine the pods at once to verify it. If we started
+        # without an explanation, it would vanish from the status and reappear once the pods had been examined.
         cause = reported if last is None else ""
         stall = Stall(workload, state, now, now if cause else now + _FIRST_SECONDS, cause)
     elif stall.state != state:
@@ -125,8 +125,8 @@ def _suspects(workload: Object, pods: Sequence[Object]) -> list[Object]:
     """Return the unready pods of a workload, oldest first. If the new revision has unready pods, return only those."""
     own = [pod for pod in pods if _belongs(pod, workload) and not pod.deletion_timestamp]
     own.sort(key=lambda pod: (pod.creation_timestamp or "", pod.name))
-    # A StatefulSet names its new revision in a status field, and a Deployment names it in a condition's message. If
-    # neither is found, use the revision of the newest pod.
+    # Find the revision that the workload is rolling out. A StatefulSet has it in status.updateRevision, and a
+    # Deployment mentions it in the message of a condition. If no pod has such a revision, use that of the newest pod.
     status = workload.get("status") or {}
     names = str([status.get("updateRevision"), status.get("conditions")])
     newest = [revision for revision in map(_revision, own) if revision and revision in names] or [*map(_revision, own)]

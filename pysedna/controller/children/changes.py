@@ -22,8 +22,9 @@ from pysedna.controller.children.desired import Desired
 
 Path = tuple[str | int, ...]  # such as ("spec", "containers", 0)
 
-# The maximum number of manifest parts that get a digest. Most kinds need few digests, because their immutable fields
-# are direct fields of the spec. A pod spec needs many, because it mixes immutable and mutable fields at any depth.
+# The maximum number of a manifest's fields and list items for which we store a digest, starting from the top level. The
+# digests are needed to tell whether an immutable field has changed. In most kinds, the immutable fields are directly
+# under `spec`, so a few digests are enough. A pod spec needs many, because it has deeply nested immutable fields.
 _FEW_PARTS, _MANY_PARTS = 16, 512
 
 
@@ -46,9 +47,10 @@ def unchanged(desired: Desired, stored: Object) -> set[Path]:
 
 
 def with_admitted_values(desired: Desired, stored: Object, manager: str) -> Json:
-    """Return the content of the manifest, but with the stored value for each part that the author has not changed.
+    """Return the manifest's content, adjusted to keep the values that admission control has rewritten.
 
-    If another client has edited or removed a value, the manifest's value is used instead, so that drift is repaired.
+    Where the manifest has not changed since our last apply, the result has the value from `stored`. The exception is a
+    value that another client has edited or removed. There the result has the manifest's value, to undo that change.
     """
 
     def merge(value: Any, present: Any, ours: Json | None, theirs: Json | None, path: Path) -> Any:

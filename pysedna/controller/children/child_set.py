@@ -90,8 +90,9 @@ class ChildSet:
 
     def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool) -> Children:
         """See `Context.apply_children`. A write that fails does not raise, but is listed in the result."""
-        # If this call raises halfway and the reconcile function catches the error, we know only some of the desired
-        # children, and must not prune. So set `_has_failed` now, and restore it once all children have been handled.
+        # This call may raise halfway, and the reconcile function may catch the error. We would know only some of the
+        # desired children, so pruning could delete a child that is needed. `_has_failed` prevents pruning. Set it now,
+        # and give it back its previous value once all children have been handled.
         failed_before, self._has_failed = self._has_failed, True
         if self._has_final_call:
             raise ValueError(
@@ -244,8 +245,8 @@ class ChildSet:
         """Return whether a kind is namespaced, and whether it can be scaled."""
         try:
             info = self._client.resource(kind).info()
-        # The server does not know the kind. The kind's CRD may be a desired child that we have not created yet. If it
-        # is not, the unknown kind is reported later, when we try to write `child`.
+        # The API server does not know the kind. If the kind's CRD is itself a desired child, read the scope from the
+        # CRD's manifest. If not, guess the scope. The unknown kind is reported later, when we try to write `child`.
         except KindNotFoundError:
             if definition := self._definitions.get((kind[0].rpartition("/")[0], kind[1])):
                 return definition.manifest["spec"].get("scope") == "Namespaced", False
@@ -354,9 +355,9 @@ class ChildSet:
             outcome.waiting = f"it waits for {definition.id}"
             if crd and readiness(crd).state == "InProgress":
                 self._unserved.append(child.id)
-        # Postpone the creation of a webhook configuration while custom objects still wait for their CRD. The webhook
-        # might intercept those objects. If we created the configuration first, the API server would reject the objects
-        # until the webhook's server is running.
+        # A webhook configuration must be created after the custom objects that it might intercept. The webhook's server
+        # may not be running yet, and the API server would reject those objects until it is. So postpone creating the
+        # configuration while any custom object is waiting for its CRD.
         if stored is None and self._unserved and wave_of(child.id) is Wave.WEBHOOKS:
             outcome.waiting = f"it waits for {min(self._unserved)}"
         return not outcome.waiting
@@ -392,8 +393,9 @@ def _edit(read: Object, child: Child, data: Json) -> Json:
     before = stored if isinstance(child, Mapping) else to_json(from_object(read, type(child)))
     if before == data:
         return {}
-    # A model class drops unknown fields and adds defaults. Pass both the old and the new state through `with_changes`,
-    # so that the dropped fields and the added defaults do not look like edits.
+    # Converting `read` to a model class has dropped the fields that the class does not know, and has added defaults.
+    # These differences must not end up in the patch. So pass both the unedited and the edited model through
+    # `with_changes`, and compare the two results.
     patch = merge_patch(with_changes(stored, before, before), with_changes(stored, before, data))
     patch.pop("status", None)
     metadata = {name: value for name, value in patch.pop("metadata", {}).items() if name in _EDITABLE}

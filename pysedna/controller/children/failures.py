@@ -8,8 +8,8 @@ Otherwise the method `WriteFailures.escalate` raises the error of the first fail
 on how the reconcile ends:
 
 - If the reconcile returns, the write waits for its own backoff. The owner is reconciled again when that backoff ends.
-- If the reconcile raises, the controller retries the whole reconcile with the controller's backoff. A second backoff is
-  then unnecessary, so we end the separate backoff of each write that was passed to `escalate`.
+- If the reconcile raises, the controller retries the whole reconcile with the controller's backoff. The writes that
+  made `escalate` raise should be sent in that retry, so we cancel their own backoffs.
 """
 
 from __future__ import annotations

@@ -24,9 +24,9 @@ Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
 
 _BEFORE_FIRST_APPLY = "before-first-apply"  # the manager that the server assigns if an object had no managedFields
 HEAD = ("apiVersion", "kind", "metadata")
-# The function `inherit` does not take over the following fields from a former field manager. The cluster fills in these
-# fields. But after a restore from a backup, managedFields list them under the client that restored the object. If we
-# took them over, our next apply would remove them.
+# The function `inherit` makes us the field manager of fields that another client wrote, except for the fields below.
+# The cluster fills these in, so a manifest usually lacks them. After a restore from a backup, however, managedFields
+# attribute them to the client that restored the object. If we became their manager, our next apply would remove them.
 _NOT_INHERITED = (
     *("f:caBundle", "f:clusterIP", "f:clusterIPs", "f:finalizers", "f:healthCheckNodePort", "f:nodePort"),
     *("f:kubectl.kubernetes.io/restartedAt", "f:status"),
@@ -85,7 +85,8 @@ def after_apply(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
         return result
     replaced = [part_of(stored, member) for member in known if member not in theirs or part_of(manifest, member)]
     foreign = [part_of(stored, member) for member in theirs]
-    # If a list item has no manager, managedFields do not tell us its merge key. Assume "name", which most lists use.
+    # To match a stored list item with an item of the manifest, we need the list's merge key. managedFields show that
+    # key only for items that have a field manager. For the other items, assume the key "name", which most lists use.
     names = {item.get("name") for item in manifest if isinstance(item, dict)} - {None}
     for position, item in enumerate(stored):
         is_desired = item in manifest or (item not in foreign and isinstance(item, dict) and item.get("name") in names)
@@ -267,8 +268,9 @@ def _claim_extra(names: list[str], manifest: Any, stored: Any, ours: Json, other
 def _claim_replacements(manifest: Any, ours: Json, theirs: Json, stored: Any) -> None:
     """Take over the fields with which another manager has replaced a part of `manifest`.
 
-    The fields move from `theirs` to `ours`, which are both FieldsV1. Suppose that a stored map or list lacks an entry
-    of the manifest. Every entry that the other manager has added to that map or list then counts as a replacement.
+    Suppose that a stored map or list lacks an entry of the manifest, and has entries that the other manager added. We
+    assume that the added entries have replaced the missing one. For example, a user has changed our port 80 to 8080.
+    The added entries are moved from `theirs` to `ours`, which are both FieldsV1 sets.
     """
     if isinstance(manifest, dict) and isinstance(stored, dict):
         lacks = any(name not in stored and f"f:{name}" not in ours for name, value in manifest.items() if value != [])
@@ -382,6 +384,7 @@ def part_of(value: object, member: str) -> Any:
     key = msgspec.json.decode(text)
     if prefix == "v":
         return key if key in value else None
-    # A merge key may include a field with a default, such as the protocol of a port. A manifest may omit that field.
+    # A list item is identified by its merge key, such as the number and the protocol of a port. A manifest may omit a
+    # key field that has a default, such as the protocol. So let an omitted field match any value.
     matches = [item for item in value if all(item.get(name, part) == part for name, part in key.items())]
     return max(matches, key=lambda item: len(item.keys() & key.keys()), default=None)

@@ -3,10 +3,11 @@
 A fight starts in one of two ways. Either the manifest contains a random value or the current time, so that every
 reconcile changes the manifest. Or another controller undoes our write, at once or an hour later.
 
-A manifest may also change often for good reasons. In that case, a reconcile between two changes finds nothing to write
-(see `Fights.rest`), which never happens with a random value. To tell the two cases apart, we trigger an extra reconcile
-whenever we write a child again with the same `Write.cause` (the logged reason for a write). The first write with a
-given cause triggers no extra reconcile.
+A manifest may also change often for good reasons, and such writes must not be throttled. To recognize this case, we
+trigger an extra reconcile after a write. If the manifest contains a random value, the extra reconcile has to write the
+child again. If the manifest changed for a good reason, the extra reconcile finds nothing to write, and `Fights.rest`
+resets the count of writes. The extra reconcile is triggered only from the second write with the same `Write.cause` (the
+logged reason for a write).
 """
 
 from __future__ import annotations
@@ -68,8 +69,9 @@ class Fights:
     def rest(self, child: ChildId) -> None:
         """Record that a child needs no write.
 
-        The child's manifest is evidently stable, so we reset the count of writes that a changed manifest has caused. We
-        keep the counts of writes that repaired drift, because another controller may change the child again later.
+        A manifest with a random value would need a write in every reconcile, so this child's manifest has none. We
+        therefore reset the count of the writes that were caused by changes to the manifest. We keep counting the writes
+        that undid another controller's changes, because that controller may change the child again later.
 
         Pods terminate and get evicted in normal operation. So for a Pod, the count of creations is also reset, and
         creating the Pod again later does not lead to throttling.
@@ -99,9 +101,9 @@ class Fights:
         fight = self._fights.get((child, write.cause))
         if fight is None or self._clock.now() - fight.time >= _RESET_AFTER:
             return None
-        # An edit is a change that the reconcile function made to a child that it had read. If the child has needed no
-        # write since the last edit, a different edit is normal work, and we count repeated writes from zero again. If
-        # the function repeats its last edit, another client must have undone that edit, so we keep counting.
+        # The reconcile function can read a child, edit it, and pass it to `apply_children`. Restart the count of such
+        # edits if this edit differs from the previous one, and a reconcile in between had nothing to write. If the
+        # function makes the same edit twice, another client must have undone the first edit, so keep counting.
         return None if fight.was_stable and fight.edit != _edit(write) else fight
 
 

@@ -55,9 +55,9 @@ def wave_of(child: ChildId) -> Wave:
 
 
 def waves(items: Iterable[T], id_of: Callable[[T], ChildId], *, deleting: bool = False) -> list[list[T]]:
-    """Group `items` into waves (lists that are handled concurrently), in the order for writing or for `deleting`.
+    """Split `items` into lists whose items can be handled concurrently, in the order for writing or for `deleting`.
 
-    Within a wave, the items keep their order.
+    Each list is called a wave. Within a wave, the items keep their order.
 
     To save a round trip, role bindings are normally written in the same wave as the workloads. That is safe because a
     container takes longer to start than the binding takes to be written, and because most workloads restart a failed

@@ -104,9 +104,10 @@ class OwnedKinds:
         """Return the cached objects that may be children of `owner`, of one kind or of all."""
         found: dict[str, Stored] = {}  # by uid: a kind may be cached in two API versions
         for owned in self._kinds.values() if kind is None else [self[kind]]:
-            # `Cache.by_index` skips namespaces that have not synced yet. Normally that is fine, because the children in
-            # those namespaces trigger another reconcile when they arrive in the cache. But an owner that is being
-            # deleted might be gone by then. For such an owner, use the cache's lister, which skips no namespace.
+            # `Cache.by_index` skips namespaces whose cache has not synced yet, so it can miss children. Normally that
+            # is fine, because a missed child triggers another reconcile when it arrives in the cache. But an owner that
+            # is being deleted may be gone before that reconcile. For such an owner, use the informer's lister, which
+            # skips no namespace.
             by_index = (owned.cache.informer.lister if owner.is_deleted else owned.cache).by_index
             for child in (*by_index(self._index, owner.obj.uid), *by_index(self._index, str(owner.obj.key))):
                 found.setdefault(child.uid, Stored(child, owned.owns))
@@ -118,7 +119,7 @@ class OwnedKinds:
         """Write a child, and keep the resulting watch event from queuing `owner`. See `OwnVersions.write`."""
         written = self._own_versions[kind].write(key, version, send)
         if written.resource_version != version and any(each.uid != owner.uid for each in written.owner_references):
-            # The child has other owners too. They will not get the dropped watch event either, so queue them here.
+            # Dropping the watch event also hides this write from the child's other owners, so queue them here.
             for other in set(self._owner_keys(written)) - {owner.key}:
                 self._enqueue(other)
         return written

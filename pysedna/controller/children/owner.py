@@ -82,9 +82,9 @@ class OwnerHandle:
     def patch(self, body: Json, *, client: Client | None = None, quietly: bool = True, **options: Any) -> None:
         """Send one merge patch, and keep the response.
 
-        :param quietly: drop the watch event for this write. The event would otherwise trigger a reconcile at once,
-            before ``requeue_after`` has passed. The event is dropped only if `body` has the latest resourceVersion as a
-            precondition, because otherwise the event might include changes by other clients
+        :param quietly: drop the watch event for this write, so that the event does not trigger a reconcile before
+            ``requeue_after`` has passed. This works only if `body` has the latest resourceVersion as a precondition.
+            Without that precondition, the event might also show changes by other clients, so it is not dropped
         :param options: keyword arguments for `Resource.patch`
         """
         with self._lock:

@@ -143,9 +143,9 @@ def after_rejection(
         return _manage(stored, entries, f"they were written in {removed[1]}, which is gone") if entries else None
     if not isinstance(error, InvalidError):
         return None
-    # Admission control may have rewritten an immutable field when the child was created, so that our unchanged manifest
-    # now looks like a change. So first retry the apply with the stored values of the fields that the manifest's author
-    # has not changed, see the module `changes`.
+    # Admission control may have rewritten an immutable field when the child was created, for example a Job's image.
+    # Our manifest has the original value, so the server sees our apply as an attempt to change that field. To rule this
+    # out, retry the apply with the stored value of each field that is unchanged in the manifest. See `changes`.
     content = changes.with_admitted_values(desired, stored, owner.reconciler)
     if content != fields.content(write.body) and (content or not write.last):
         return replace(write, body={name: write.body[name] for name in fields.HEAD} | content)
@@ -157,8 +157,9 @@ def after_rejection(
         return _manage(stored, entries, "other fields are in the way of its manifest") if entries else None
     same = changes.unchanged(desired, stored)
     is_same = () in same or (rejected_fields and all(tuple(field.split(".")) in same for field in rejected_fields))
-    # Replacing a child is destructive, so we require proof that the manifest has changed. The proof comes from the
-    # digests that our last apply stored in the child.
+    # Replacing a child is destructive, so do it only if the manifest has certainly changed since our last apply. That
+    # apply stored digests of the manifest's fields in the child. Raise an error if these digests are missing, or if
+    # they show that the rejected fields are unchanged.
     if is_same or tracking.PARTS not in stored.annotations:
         advice = "make the manifest match it, or delete it, which loses its data and stops its pods"
         raise TemporaryError(f"an immutable field of {desired.id} differs from its manifest: {advice}. {error}")
@@ -306,10 +307,11 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
     digest = (present["metadata"].get("annotations") or {}).get(tracking.DIGEST)
     changed = digest != desired.digest
     if not (entries := present["metadata"].get("managedFields")):
-        # Without managedFields we cannot tell which fields to remove, so first send an apply that makes the server
-        # create managedFields. If the manifest has changed, this apply clears the annotation with the manifest's
-        # digest. The digest of the old manifest would no longer describe the child. The digest of the new manifest
-        # would mark the child as up to date, so that after a crash we would never remove the old fields.
+        # Without managedFields we cannot tell which old fields to remove. So first send an apply that makes the server
+        # create managedFields. A later write removes the old fields.
+        # If the manifest has changed, leave the digest annotation empty in this first apply, because the child will
+        # match neither the old nor the new manifest. With the new digest, the child would look up to date, and if the
+        # operator crashed now, the old fields would never be removed.
         body["metadata"]["annotations"][tracking.DIGEST] = "" if changed else digest
         return Write(
             "apply", with_version(body, preconditions(stored)), "updated", "it had no managedFields", last=False
@@ -318,9 +320,9 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
     ours = fields.applied(present, manager)
     has_other_entries = ours is None or len(entries) > 1
     inherited = fields.inherit(present, body, manager, all_content=all_content) if has_other_entries else None
-    # Users remove spec.replicas from a manifest to let an autoscaler take over. An apply would then reset the field to
-    # its default, so we first give up ownership of the field. We do the same if the manifest never had the field, and
-    # we own it only because `KindRules.before_creation` added it.
+    # Users remove spec.replicas from a manifest to let an autoscaler take over. If we are the field's manager, an apply
+    # without the field resets it to its default. To keep the current size, give up ownership of the field first. We
+    # can also be its manager because `KindRules.before_creation` added the field when the child was created.
     drops_replicas = desired.scalable and "replicas" not in body.get("spec", {})
     if drops_replicas and (released := fields.release_replicas(inherited or entries, manager)):
         return _manage(stored, released, "it keeps its size without spec.replicas")

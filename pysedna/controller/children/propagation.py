@@ -29,9 +29,10 @@ ORPHAN, FOREGROUND = "orphan", "foregroundDeletion"
 def after_event(seen: Policy | None, event: Event) -> Policy | None:
     """Return the deletion policy that is known after `event`, given that earlier events have shown the policy `seen`.
 
-    The first version of an object that has a deletionTimestamp is the direct result of the delete request, so its
-    finalizers show the policy. A list, or an event that combines several changes, may have skipped that version. In
-    that case, the policy is known only if the object still has a finalizer of the garbage collector.
+    A delete request sets the object's deletionTimestamp, and adds the finalizer "orphan" if the user asked to orphan
+    the children. So the watch event in which the deletionTimestamp first appears shows the policy. We can miss that
+    version of the object if the informer relists, or if one event combines several changes. A later version shows the
+    policy only if the garbage collector has not yet removed the finalizer "orphan" or "foregroundDeletion".
     """
     finalizers = event.object.finalizers
     if seen == "Orphan" or ORPHAN in finalizers:
@@ -64,8 +65,9 @@ def raise_doubt(children: Iterable[Object]) -> bool:
     Even if the owner's deletion began as a cascading deletion, a user may have deleted the owner again with
     ``--cascade=orphan``, and our watch may have missed that.
 
-    A child looks orphaned only if it has no owner reference at all. If a child has a second owner, a foreground
-    deletion also removes our reference from the child, so the missing reference would prove nothing.
+    A child looks orphaned if it has no owner reference at all. It is not enough that only the reference to the deleted
+    owner is missing. A foreground deletion, which does cascade, removes that reference from children that have a second
+    owner.
 
     :param children: the children that were given an owner reference, as the server has them now
     """

@@ -38,7 +38,7 @@ class Pruner:
         self.may_delete_outside = False
         """Whether we may delete the children outside the namespace of a deleted owner. Set by `find_policy`."""
         self.has_pruned_all = False
-        """Whether `finalize` has pruned the children of an owner that has opted out of being managed."""
+        """Whether `finalize` has pruned all children because the reconciler's `manages` function rejects the owner."""
         self._client, self._owner, self._failures = client, client.owner, failures
         self._engine = client.owner.engine
 
@@ -101,9 +101,10 @@ class Pruner:
         if self._client.memory.unanswered or self._to_finalize(children):
             self._owner.update(record)
             self.may_delete_outside = self.policy == "Cascade"
-            # If the owner has opted out of being managed, its children are to be pruned anyway. So we may delete them
-            # without proof that the owner's deletion cascades. We still do not record the policy Cascade in the owner's
-            # annotation, because other reconcilers of the owner read that annotation and would take it as proof.
+            # If the reconciler's `manages` function returns False for the owner, its children have to be pruned whether
+            # or not it is deleted. So we may delete them even if the deletion policy is unknown. We do not write
+            # "Cascade" into the owner's annotation in this case, because other reconcilers of the owner would trust
+            # that value.
             if self.policy is None and self._engine.has_opted_out(self._owner.obj):
                 self.may_delete_outside = not propagation.raise_doubt(self._read_witnesses(children))
 
@@ -118,17 +119,18 @@ class Pruner:
         if not owner.is_deleted or child.retention is Retention.KEEP:
             return False
         if not owner.can_be_referenced(child.obj.namespace):
-            # If the owner has opted out of being managed, `may_delete_outside` can be true although the deletion policy
-            # is unknown. The user might then have asked to orphan the children. To avoid losing data, keep a
-            # StatefulSet whose deletion would also delete its PersistentVolumeClaims.
+            # `may_delete_outside` can be true although the deletion policy is unknown. This happens if the reconciler's
+            # `manages` function returns False for the owner. An unknown policy might be Orphan. So to avoid losing
+            # data, keep a StatefulSet whose deletion would also delete its PersistentVolumeClaims.
             return not self.may_delete_outside or (self.policy is None and retention.deletes_claims(child.obj))
         return propagation.ORPHAN in owner.obj.finalizers or not owner.is_referenced_by(child.obj)
 
     def finalize(self, applied: Collection[Outcome] = ()) -> None:
         """Delete the children that the garbage collector cannot delete, or would delete in the wrong order.
 
-        If the owner is not being deleted but has opted out of being managed, the garbage collector does nothing. In
-        that case, the children are pruned as if none of them were desired.
+        This method is also called for an owner that is not being deleted, if the reconciler's `manages` function now
+        returns False for it. The garbage collector does nothing in that case, so the children are pruned as if none of
+        them were desired.
         """
         owner, kinds = self._owner.latest, self._engine.kinds
         stored = self._children(applied)
@@ -149,8 +151,9 @@ class Pruner:
                 "--cascade=orphan. If they and their data are no longer needed, delete them by hand",
             )
         to_delete = [child for child in to_delete if not self.is_orphaned(child)]
-        # If a child has the annotation pysedna.io/paused, delay the owner's deletion. Once the owner is gone, nothing
-        # would delete the child. Keep the other children too, because one of them may be the paused child's Namespace.
+        # A child with the annotation pysedna.io/paused must not be deleted yet. Make the owner's deletion wait for that
+        # child, because nothing would delete the child once the owner is gone. Delete no other child meanwhile, because
+        # one of them may be the Namespace that contains the paused child.
         if paused := [child.id for child in to_delete if is_paused(child.obj)]:
             self.waits_for = min(paused)
         else:

@@ -154,9 +154,9 @@ def _advice_on_outdated_pod(obj: Fields, status: Fields, partition: int) -> str:
     With the policy OrderedReady, the controller replaces no pod while any pod is unready, even if the new template
     would repair that pod (https://github.com/kubernetes/kubernetes/issues/67250).
 
-    A revision is "withdrawn" if it is neither the current revision nor the update revision. The replica counts in the
-    StatefulSet's status do not distinguish a pod of a withdrawn revision from a terminating pod. We therefore cannot be
-    sure that a pod is outdated, and the returned advice begins with "if".
+    A pod is certainly outdated if its revision is neither the StatefulSet's currentRevision nor its updateRevision.
+    The status does not count such pods, so we subtract currentReplicas and updatedReplicas from the total. But that
+    difference also includes terminating pods. Because of this uncertainty, the returned advice begins with "if".
     """
     spec = _part(obj, "spec")
     pods, current, updated = (_number(status, name) for name in ("replicas", "currentReplicas", "updatedReplicas"))
@@ -173,8 +173,9 @@ def _advice_on_outdated_pod(obj: Fields, status: Fields, partition: int) -> str:
         return ""
     pod = "a pod"
     if pods == 1 or (withdrawn > 0 and unready == 1):
-        # A rolling update goes from the highest ordinal down. `current` counts the pods that are not updated yet, and
-        # these pods have the lowest ordinals. So the pod that blocks the rollout is the next one above these pods.
+        # A rolling update replaces pods from the highest ordinal down, so the `current` pods with the old revision have
+        # the lowest ordinals. The update is stuck at the next ordinal. For example, if pods 0 and 1 have the old
+        # revision, pod 2 blocks the rollout.
         ordinal = _number(_part(spec, "ordinals"), "start") + min(current, pods - 1)
         pod = f"pod {_text(_part(obj, 'metadata'), 'name')}-{ordinal}"
     return (

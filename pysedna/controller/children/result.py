@@ -104,7 +104,8 @@ class Children:
         if (child := self.get(kind, name)) is None:
             for outcome in self._outcomes:
                 if outcome.is_slowed and outcome.stored is None and outcome.id.kind == kind_of(kind).kind:
-                    # The child is missing because we throttled its creation. Retry instead of raising KeyError.
+                    # We had to create this child so often that we now delay its creation. The child will exist later,
+                    # so raise an error that makes the controller retry the reconcile.
                     raise TemporaryError(outcome.waiting)
             what = f"{kind_of(kind).kind} {name}".rstrip()
             raise KeyError(f"there is no child {what}; for one whose stage may not have been reached, use children.get")

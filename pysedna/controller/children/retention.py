@@ -136,9 +136,9 @@ def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, o
     An obsolete child is one that is no longer desired. Such a child is kept while a desired child that may be its
     replacement does not exist yet. It is also kept while another child, which we could not update, still refers to it.
 
-    An obsolete child is deleted anyway if it may be in the way. The server may have rejected a desired child because a
-    resource such as a node port or a quota is occupied. If an obsolete child of the same kind is holding that resource,
-    the desired child could never be written. So the obsolete children of that kind are deleted.
+    There is one exception. The server may have rejected a desired child because a resource such as a node port or a
+    quota is in use. An obsolete child of the same kind may be using that resource, and would block the desired child
+    forever. So after such a rejection, all obsolete children of that kind are deleted.
 
     :param unwritten: the desired children that have an error, or that are waiting to be written
     """
@@ -164,8 +164,8 @@ def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool
     the result also includes the workloads and custom objects, so that they are deleted in the right order. The garbage
     collector deletes all other children.
 
-    :param has_opted_out: whether the owner had opted out of being managed before we saw its deletion. If so, a child
-        outside the owner's namespace is deleted only if it would have been pruned because of the opt-out
+    :param has_opted_out: whether the reconciler's `manages` function returned False for the owner before we saw its
+        deletion. If so, a child outside the owner's namespace is deleted only if pruning would delete it too
     """
     ours = [child for child in children if is_deletable(child.obj, owner)]
     occupied = {child.obj.namespace for child in ours if child.retention is Retention.KEEP}

@@ -1,9 +1,9 @@
 """Backoff per write, for a reconcile that continues after a write has failed. See `failures`.
 
-The controller's backoff delays the reconcile of the whole object, and any event cuts that backoff short. If a reconcile
-reports a failure by writing a status, the event for that write could therefore trigger the retry at once. With the
-backoff in this module, only the failed write waits, and reconciles skip that write until it is due. The number of
-attempts then depends only on time, not on events.
+The controller's own backoff is not suitable for these writes, because any watch event for the object ends it early. For
+example, a reconcile may report a failed write in the object's status. The event for that status change could trigger
+the next reconcile, and so the retry, at once. This module therefore gives each failed write its own backoff, and
+reconciles skip the write until that backoff has passed. Watch events do not shorten it.
 """
 
 from __future__ import annotations
@@ -99,8 +99,9 @@ class Retries:
                 self._failures.pop(request, None)
 
         due = [request for request in writes if last[request].due <= self._clock.now()]
-        # Send new writes first, then the writes that have waited longest. Otherwise one write that always times out
-        # would keep the other writes from ever being tried.
+        # After one write has timed out, `attempt` skips the remaining writes. If the order were fixed, a write that
+        # always times out would block the writes after it forever. So send new writes first, and then the writes that
+        # have waited longest.
         run_all([partial(attempt, request) for request in sorted(due, key=lambda request: last[request][:2])])
         now = self._clock.now()
         for request in (*errors, *untried):

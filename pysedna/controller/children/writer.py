@@ -3,10 +3,10 @@
 If the server rejects a write because our cache was stale, the writer reads the child and plans the write again.
 
 The response to a write shows the same state as the watch event for that write, so a reconcile for the event would
-usually repeat the same work. The final apply of a child is therefore sent *quietly*, which means that its event is
-dropped. The event is not dropped if the reconcile function has read the child, or if the module `fights` needs another
-reconcile to check whether the child keeps changing. Sometimes we learn only after a quiet write that another reconcile
-is needed. `ChildWriter.needs_another_reconcile` reports these cases.
+usually repeat the same work. We therefore drop the watch event for the final apply of a child. There are two
+exceptions: the reconcile function has read the child, or the module `fights` needs another reconcile to check whether
+the child keeps changing. Sometimes we learn only after dropping an event that another reconcile is needed.
+`ChildWriter.needs_another_reconcile` reports these cases.
 """
 
 from __future__ import annotations
@@ -67,8 +67,8 @@ class ChildWriter:
     def converge(self, desired: Desired, outcome: Outcome, rules: KindRules) -> None:
         """Write a child until it matches `desired`. `outcome` holds the child's last known state, and is updated."""
         resource, first = self._client.resource(desired.kind), True
-        # Add the owner's finalizer before writing the child. In the opposite order, deleting the owner between the two
-        # writes would leave the child behind.
+        # If the garbage collector cannot clean up this child, our finalizer on the owner has to. Add that finalizer
+        # before writing the child, so that the owner cannot disappear between the two writes and leave the child.
         if (
             plan.needs_finalizer(self._owner.latest, desired)
             and self._engine.finalizer not in self._owner.obj.finalizers
@@ -95,13 +95,13 @@ class ChildWriter:
                     raise  # the child's namespace does not exist
                 if desired.edit:  # the reconcile function edited an outdated version, so it has to run again
                     raise Cancelled(f"{desired.id} has changed since the reconcile read it") from error
-                # Another controller may change the child so often that each of our corrections gets a conflict. So a
-                # write that fails also counts towards throttling. Otherwise such writes would never be throttled.
+                # Writes that undo another controller's changes are counted, and throttled if there are too many. That
+                # controller may change the child so often that all our writes get a conflict. So count those too.
                 if write.verb == "restored":
                     self._count(desired.id, write)
                 was_missing, outcome.stored = outcome.stored is None, get_live(resource, desired.id.key)
-                # If the child really does not exist, the error did not come from a stale cache. Admission control has
-                # rejected the creation, and trying again would not help.
+                # A failed creation usually means that the child exists and our cache lacks it. But the live read has
+                # found no child either. So admission control has rejected the creation, and a retry would not help.
                 if was_missing and outcome.stored is None and not plan.is_race_for_quota(error):
                     raise
                 continue
@@ -121,8 +121,8 @@ class ChildWriter:
                     is_plain = before is None and plan.is_stored_as_sent(desired, sent.body, outcome.stored)
                     if not is_plain and _has_work_left(desired, outcome.stored, rules):
                         self._has_work_left = True
-            # Also stop if the child has no managedFields even after an apply. Otherwise the module `plan` would ask for
-            # the same apply forever.
+            # The server drops managedFields if they would make the object too large. The module `plan` asks for an
+            # apply whenever managedFields are missing, which would repeat forever. So stop after one such apply.
             if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):
                 return
             first = False
@@ -166,8 +166,9 @@ class ChildWriter:
                 raise
         if remedy.method == "apply":
             return self._send_or_clear(desired, stored, remedy, rules)
-        # If a webhook changes an immutable field in every update, all updates fail, and replacing the child would not
-        # help. Such a webhook also makes an empty patch fail, so try an empty patch before deleting the child.
+        # Before replacing the child, make sure that our manifest caused the rejection. The cause could also be a
+        # webhook that changes an immutable field in every update, and a new child would have the same problem. With
+        # such a webhook, even an empty patch fails. So send an empty patch as a dry run, and let its error propagate.
         if remedy.method == "delete":
             self._client.resource(desired.kind).patch(stored.key, {}, dry_run=True)
         self._client.check_creatable(desired.kind, plan.dry_run_body(self._owner.latest, desired, stored))
@@ -179,8 +180,8 @@ class ChildWriter:
         """Postpone the write if the child has appeared or changed since the reconcile function was called."""
         if (stored.uid, stored.generation) in self.seen or self._owner.attempt.dry_run:
             return
-        # If the cache's selectors exclude the child, the cache will not have the child when a later reconcile starts
-        # either. Postponing the write would then not help.
+        # Postponing helps only if the next reconcile finds the child in the cache. That never happens if the cache's
+        # selectors exclude the child, so write such a child now.
         if self._engine.kinds[stored.api_version, stored.kind].cache.selects(stored):
             self._owner.delays.append(_SEEN_SECONDS)
             raise Postponed("it has changed during the reconcile, so the next reconcile applies its manifest")

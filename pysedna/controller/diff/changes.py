@@ -65,8 +65,9 @@ def change_of(
     if entry.before is None:
         return replace(change, action="create", name=_stable_name(entry.after["metadata"]))
     if entry.is_deleted:
-        # The standard message for a replacement says that the PersistentVolumeClaims are kept. That is wrong if the
-        # change also includes a scale-down that deletes claims. So do not overwrite a reason that is already set.
+        # The object was deleted and created again. By default, the reason says that its PersistentVolumeClaims are
+        # kept. That is wrong if the same change scales the object down and thereby deletes claims. `change.reason`
+        # already describes such effects, so use the default only if `change.reason` is empty.
         has_message = entry.propagation == "Orphan" and not change.reason
         return replace(change, action="replace", reason=replacement_of(entry).message if has_message else change.reason)
     return change if change.fields else None
@@ -77,8 +78,8 @@ def rejection_of(child: ChildId, entry: RecordedObject | None, reason: str, reda
     found: Iterator[FieldChange] = iter(())
     if entry is not None and entry.before is not None and entry.after is not None:
         found = differences(_visible(child, entry.before, is_new=True), _visible(child, entry.after, is_new=True))
-    # Skip the fields that the manifest lacks. The server has not added its defaults to a rejected manifest, so every
-    # defaulted field would look as if it were removed.
+    # The stored object includes the server's defaults, but the rejected manifest does not. So each defaulted field
+    # looks as if the write removed it. To hide these false differences, skip all fields that the manifest lacks.
     fields = tuple(_hide(child, each, redact) for each in found if each.new is not None)
     return Change("rejected", child.kind, *child.key, fields=fields, reason=redact(reason))
 

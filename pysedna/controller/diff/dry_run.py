@@ -29,9 +29,8 @@ from pysedna.controller.diff.recording import NEW_VERSION, RecordedObject, Recor
 from pysedna.controller.helpers.changes import merge_patch, rebase
 from pysedna.controller.loop.seen_secrets import SECRET
 
-# The subresources that a preview is allowed to read and to write. Requests for all other subresources are rejected.
-# Some of those other subresources might ignore the dry-run option. Some, such as proxy, can act on a pod or a node even
-# with GET.
+# The subresources that a preview is allowed to read and to write. All other subresources are rejected for two reasons:
+# they might ignore the dry-run option, and some of them, such as "proxy", can have side effects even with GET.
 _READABLE, _WRITABLE = ("", "status", "scale", "log"), ("", "status", "scale", "eviction")
 _CONNECTS = frozenset({"attach", "exec", "portforward", "proxy"})
 _MERGE_PATCH = "application/merge-patch+json"
@@ -126,7 +125,8 @@ class DryRunBackend:
         """Return the request in a form that stores nothing. Raise PermissionError if there is no such form."""
         if request.subresource not in (_WRITABLE if request.is_write else _READABLE):
             self._dry_run.reject(f"{request.verb} {request.resource} of {request.key}")
-        # Put dryRun into the body of a DELETE, because the server ignores the query if the body has options.
+        # If a DELETE request has options in its body, the server ignores the options in the URL. So put dryRun into
+        # the body.
         if request.method == "DELETE":
             return replace(request, body=msgspec.json.encode(_body(request) | {"dryRun": ["All"]}))
         return replace(request, query={**request.query, "dryRun": "All"}) if request.is_write else request
@@ -201,8 +201,9 @@ class DryRunBackend:
         try:
             if entry.before is None:
                 return self._fetch(request, timeout)
-            # The old object still exists on the server, so send the dry run of its replacement under another name. To
-            # get that name, overwrite the end of the real name. Appending a suffix might exceed the limit for names.
+            # The reconcile has deleted this object and now creates it again. The deletion was only a dry run, so the
+            # name is still taken on the server. Use a temporary name for the dry run of the creation. Build that name
+            # by overwriting the end of the real name, because a longer name might exceed the length limit.
             name = entry.before["metadata"]["name"]
             alias = f"{name[:-8]}x{uuid.uuid4().hex[:7]}"
             renamed = _with_body(request, body | {"metadata": body["metadata"] | {"name": alias}})
@@ -212,9 +213,9 @@ class DryRunBackend:
             if recording.defined_resource(request.info.api_version, request.info.kind, "") is None:
                 raise
         except ApiError as error:
-            # If the new object replaces a stored object, ignore the error. The old object still holds its ports and
-            # quota, which may have caused the error. Ignoring the error does not hide an invalid manifest, because the
-            # code that replaces a child has already validated the new manifest before deleting the old object.
+            # If the reconcile deleted this object and now creates it again, ignore the error. The deletion was only a
+            # dry run, so the old object still uses its ports and quota, which may have caused the error. An invalid
+            # manifest cannot slip through here, because a child's new manifest is validated before the deletion.
             if entry.before is None and not recording.would_resolve(error.message):
                 raise
         else:

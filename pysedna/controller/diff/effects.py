@@ -1,9 +1,9 @@
 """Works out what a change means for pods and data. No I/O.
 
-The rules follow the workload controllers of kube-controller-manager. A pod restarts if it is outdated after the change,
-unless a paused rollout, a partition or the OnDelete strategy holds back its update. So a change that lets a pending
-rollout continue restarts pods, even if the template stays the same. If the stored state does not show whether a pod is
-outdated, the rules assume that it is outdated.
+The rules follow the workload controllers of kube-controller-manager. A pod is *outdated* if it was created from an
+older pod template than the workload's current template. An outdated pod restarts, unless a paused rollout, a partition
+or the OnDelete strategy blocks its update. So a change can restart pods without touching the template, for example by
+resuming a paused rollout. If the stored objects do not show whether a pod is outdated, the rules assume that it is.
 """
 
 from __future__ import annotations
@@ -95,7 +95,8 @@ def unknown_consequences(child: ChildId, entry: RecordedObject, recording: Recor
         return "the function changes the object itself, and may do more in its next reconcile"
     if child[:2] == _AUTOSCALER and entry.after is not None and _changes_spec(entry):
         return f"{child} may scale its workload down"
-    # If the CRD of a custom object is not stored yet, no controller can have created pods or data for the object.
+    # The effects of a custom object depend on its controller, so they are normally unknown. The exception is an object
+    # whose CRD is not installed yet. Such an object is new, so it has no pods or data that the change could harm.
     if child.group not in _BUILT_IN_GROUPS and not recording.creates_definition(child):
         return f"{child} is a custom object, so only its own controller knows what happens to pods and data"
     return ""
@@ -158,9 +159,9 @@ def _of_deletion(child: ChildId, entry: RecordedObject, dependents: Dependents) 
             result |= _of_scaling(child, new, {*_ordinals(old), *_by_ordinal(child, dependents.pods)})
     if not is_orphaning and _deletes_claims(old, "whenDeleted"):
         result[Effect.DELETE_DATA] = "its retention policy has whenDeleted: Delete"
-    # The StatefulSet may still own its PersistentVolumeClaims even though its retention policy was changed to Retain.
-    # The StatefulSet controller removes the owner reference only from claims that have a pod. Even for those claims,
-    # it might not have removed the reference yet.
+    # The retention policy is Retain, but it may have been Delete earlier. The policy Delete makes the StatefulSet the
+    # owner of its PersistentVolumeClaims. After a switch to Retain, Kubernetes removes these owner references with a
+    # delay, and never from a claim that has no pod. A claim that keeps the reference is deleted with the StatefulSet.
     elif not is_orphaning and (owned := [each.name for each in dependents.claims if _is_owned(each, before)]):
         result[Effect.DELETE_DATA] = f"the garbage collector deletes the claims that it still owns: {_some(owned)}"
     elif old.get("volumeClaimTemplates") and Effect.DELETE_DATA not in result:
@@ -177,7 +178,7 @@ def _of_update(child: ChildId, before: Json, new: Json, pods: Sequence[Object]) 
     result = _of_rollout(before, new) if child[:2] in _ROLLING else {}
     if new.get("replicas", 0) < old.get("replicas", 0):
         result[Effect.STOP] = ""
-    elif child.kind == "DaemonSet" and _placement(old) != _placement(new):  # even with the strategy OnDelete
+    elif child.kind == "DaemonSet" and _placement(old) != _placement(new):  # OnDelete does not prevent these deletions
         result[Effect.STOP] = "it deletes its pods from the nodes on which they may no longer run"
     elif new.get("paused") and old.get("strategy") != new.get("strategy") and _has_surge(before):
         result[Effect.STOP] = "even while it is paused, it removes the pods that exceed maxSurge"
@@ -231,9 +232,9 @@ def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Ob
     current_revision, update_revision = (str(status.get(name, "")) for name in ("currentRevision", "updateRevision"))
 
     def is_outdated(ordinal: int) -> bool:
-        # If the StatefulSet's status is out of date, we cannot tell the pod's revision. Assume that the pod is outdated
-        # if a partition or OnDelete has held back its update so far. Treat a pod that was not held back as up to date.
-        # If such a pod is in fact outdated, it restarts with or without the previewed change.
+        # If the StatefulSet's status lags behind its spec, we cannot tell whether the pod has the latest revision.
+        # If the old spec blocked the pod's update (with a partition or OnDelete), assume that the pod is outdated.
+        # Any other pod gets updated with or without the previewed change, so do not report its restart.
         if not _is_observed(before):
             return not _is_released(old, ordinal)
         if (pod := pods.get(ordinal)) is not None and pod.deletion_timestamp is None:
@@ -255,9 +256,9 @@ def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Ob
 def _of_scaling(child: ChildId, new: Json, running: set[int]) -> Effects:
     """Return what happens to the pods outside the new range of ordinals, and to their PersistentVolumeClaims.
 
-    To delete a claim, the StatefulSet controller makes the claim's pod the owner of the claim. The controller can do so
-    only while the pod exists. So if a pod is already gone, its claims are kept, even if the retention policy changes to
-    Delete. If a pod is still terminating, its claims are deleted.
+    When a StatefulSet with ``whenScaled: Delete`` is scaled down, Kubernetes makes each surplus pod the owner of that
+    pod's claims. The garbage collector then deletes the claims together with the pod. This works for a pod that is
+    running or terminating. The claims of a pod that is already gone are kept, even if the policy changes to Delete.
     """
     removed = [f"{child.key.name}-{ordinal}" for ordinal in sorted(running) if ordinal not in _ordinals(new)]
     if removed and _deletes_claims(new, "whenScaled"):

@@ -73,15 +73,16 @@ class _Guard:
         self._dry_run, self._servers, self._decoy = dry_run, servers, decoy
 
     def audit(self, event: str, arguments: tuple[Any, ...]) -> None:
-        # Check DNS lookups as well as connections. No other audit event shows the host name, and a host may have many
-        # IP addresses.
+        # We recognize an API server by its host name as well as by its IP address, because a host may have many
+        # addresses. Only the audit event of a DNS lookup shows the host name, so check lookups as well as connections.
         if event == "socket.getaddrinfo":
             self._check_address(*arguments[:2])
         elif event in _CONNECTIONS:
             self._check_connection(arguments[1])
         elif event in _PROGRAMS and not _is_in_client():
             self._check_program(*(None if index is None else arguments[index] for index in _PROGRAMS[event]))
-            # This audit hook still works in a forked process, but that process cannot report its actions to us.
+            # A forked process inherits this audit hook, but cannot tell us what the hook has blocked there. So mark the
+            # preview as incomplete.
             if event.startswith("os.fork"):
                 self._dry_run.recording.rejections.append("work in a forked process, which a preview cannot follow")
 
@@ -106,7 +107,8 @@ class _Guard:
         if any(map(_CHOOSES_CLUSTER.search, words)) or self._servers.are_named_in(words):
             self._dry_run.reject("start a subprocess whose arguments choose a cluster")
         if environment is None:
-            # Set the variables for the fake API server again, in case the operator has overwritten them in os.environ.
+            # The subprocess inherits our environment, whose variables must point it to the fake API server. The
+            # operator's code may have overwritten these variables through os.environ, so restore them.
             _export(self._decoy.environment)
         elif any(environment.get(name) != value for name, value in self._decoy.environment.items()):
             self._dry_run.reject("start a program with its own environment, other than through the module subprocess")

@@ -18,7 +18,8 @@ from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.helpers.changes import rebase
 from pysedna.controller.loop.seen_secrets import SeenSecrets
 
-NEW_VERSION = "new"  # the resourceVersion that we give a changed object, because a dry run returns the old version
+# The response to a dry run keeps the object's old resourceVersion. We give a changed object this placeholder version.
+NEW_VERSION = "new"
 
 
 @dataclass(slots=True)
@@ -44,8 +45,8 @@ class RecordedObject:
     def update(self, result: Json) -> None:
         """Merge the result of a dry run into `after`.
 
-        The server computed `result` from the stored object (`before`), so `result` lacks the changes of earlier dry
-        runs.
+        A reconcile may write the same object several times. The server computes each dry run from the stored object
+        (`before`), so `result` lacks the changes of the earlier writes. Merging keeps those changes in `after`.
         """
         previous = self.after
         self.after = result if self.is_new else rebase(self.before, result, previous)

@@ -71,11 +71,11 @@ class Summary:
 
 
 def with_later_reconcile(first: Preview, later: Preview) -> Preview:
-    """Return `first`, extended by the changes that only the `later` reconcile would make.
+    """Return the preview `first`, extended by the changes that only the `later` reconcile of the object would make.
 
-    The later reconcile sees the status that the first reconcile produced. Because a dry run stores nothing, the later
-    reconcile also repeats the changes of the first reconcile, possibly with different generated values. So two changes
-    count as the same if they touch the same fields, whatever the values are.
+    If a previewed reconcile changes the object's status, we preview another reconcile with the new status. The dry runs
+    of the first reconcile have stored nothing, so the later reconcile repeats those changes. Generated values, such as
+    random passwords, may differ in the repetition. So we recognize a repeated change by its fields, not by its values.
     """
 
     def outline(change: Change) -> Change:

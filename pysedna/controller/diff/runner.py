@@ -39,8 +39,8 @@ _RECONCILE_SECONDS = 60.0
 # Seconds after which we stop waiting for a reconcile function. A function that sends no requests never notices that
 # `_RECONCILE_SECONDS` have passed.
 _HANG_SECONDS = _RECONCILE_SECONDS + 5
-# The maximum number of times that an object is reconciled again because its status has changed. A limit is needed,
-# because a status with a timestamp never stops changing.
+# If a previewed reconcile changes the object's status, we preview another reconcile with the new status. This constant
+# limits the number of such extra reconciles, because a status that contains a timestamp changes every time.
 _FURTHER_RECONCILES = 3
 _OPTED_OUT = "it has opted out (see manages=), so it is finalized and its children are pruned"
 _EVENTS = (("", "Event"), ("events.k8s.io", "Event"))
@@ -109,8 +109,8 @@ class Runner:
     def preview(self, target: Target) -> Preview:
         """Reconcile one object as a dry run. An exception from a reconcile function becomes the `error` of the result.
 
-        A reconcile function may record a step in the object's status, and act on that record in the next reconcile. So
-        if the status changes, the object is reconciled again with the new status, to find any further changes.
+        A reconcile function may work in steps, and write its progress to the object's status for the next reconcile to
+        read. So if the status changes, this method reconciles the object again with the new status.
 
         :raises ControllerError: a function hangs. The caller must then stop previewing, because later writes of the
             hanging function would appear in the previews of other objects
@@ -124,13 +124,13 @@ class Runner:
         return result
 
     def other_names(self, targets: Sequence[Target]) -> list[str]:
-        """Return the names of other reconcilers that appear in the tracking labels of the targets' children.
+        """Return the names of reconcilers outside this manager that manage children of the `targets`.
 
-        A child's tracking label holds the name of the reconciler that manages the child. If a controller of this
-        manager already manages any child of a target, that target is skipped.
+        Each child has a label with the name of the reconciler that manages the child. A target is skipped if at least
+        one of its children is labelled with the name of a controller of this manager.
         """
-        # Start an empty recording of dry runs. Otherwise the list requests below would also return children that were
-        # only previewed and do not exist.
+        # The client adds the results of earlier dry runs to each list response. Discard these results, so that the
+        # lists below contain only children that really exist.
         self._dry_run.recording = Recording()
         names: dict[str, set[str]] = {target.obj.uid: set() for target in targets}
         ours = {each.name for each in self._controllers}
@@ -190,8 +190,8 @@ class Runner:
         self, preview: Preview, recording: Recording, redact: Redact, owner: ChildId | None = None
     ) -> Preview:
         """Return `preview` with the changes and blocked actions of `recording`. `owner` is the reconciled object."""
-        # The client normally adjusts the results of reads to include the recorded dry runs. Switch to an empty
-        # recording, so that the reads below return the pods as they are stored.
+        # We need the pods as they are stored, but the client adds the results of earlier dry runs to each read. Give
+        # the client a `Recording` without any results, so that it adds nothing.
         self._dry_run.recording = Recording(secrets=recording.secrets)
         changes, error = [], f"it tried to {recording.rejections[0]}" if recording.rejections else preview.error
         for child, entry in [*recording.entries.items()]:

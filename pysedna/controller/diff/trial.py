@@ -48,14 +48,14 @@ class Trial:
         elif isinstance(handler, ObjectReconciler):
             self._reconcile_object(handler, attempt)
         elif is_paused(obj):
-            # The object has the annotation pysedna.io/paused. A function that was added with `Manager.controller`
-            # checks this annotation itself, and would do nothing. So we cannot see what it will do after the pause.
+            # The object has the annotation pysedna.io/paused. A function that was added with `Manager.controller` is
+            # expected to check this annotation and return early. Calling it would not show what it does when unpaused.
             raise ControllerError(f"it is paused, and {controller.name} was not added with manager.reconciler")
         else:
             if inspect.isawaitable(result := handler(obj.key, attempt)):
                 attempt.run_coroutine(result, attempt)
-            # A function that was added with `Manager.controller` reads the object itself, so we cannot call it again
-            # with the new status.
+            # After a status change, we would like to preview the next reconcile with the new status. A function that
+            # was added with `Manager.controller` gets only a key, so we cannot pass it that status. Report an error.
             before, after = self._written_status()
             if before != after:
                 raise ControllerError(f"{controller.name} changes the status, and may do more in its next reconcile")
@@ -92,17 +92,17 @@ def _check_finished(children: ChildSet, *, owns_kinds: bool) -> None:
     if errors := [error for error in children.failures.errors if not children.has_failed_with(error)]:
         raise errors[0]
     outcomes = children.outcomes.values()
-    # The operator leaves a terminating child alone, and creates it again once it is gone. The new child might then
-    # adopt the old pods and restart them with a different template, which this dry run cannot show.
+    # If a desired child is terminating, the operator waits until the child is gone, and then creates a new child. The
+    # new child might adopt the old child's pods and restart them. A dry run cannot show these later steps.
     if terminating := [each.id for each in outcomes if each.stored is not None and each.stored.deletion_timestamp]:
         raise ControllerError(f"{terminating[0]} is being deleted, and will be created again afterwards")
     if children.is_complete or not owns_kinds:
         return
     if not outcomes:
         raise ControllerError("the function returned before apply_children, so its children are unknown")
-    # The function has not applied all children, perhaps because it waits for a child to become ready. `Children.ready`
-    # is always true in a dry run, but the function may have read the child's status itself. So mention the first
-    # unready child in the error message.
+    # The function has not applied all children, perhaps because it waits for a child to become ready. In a dry run,
+    # `Children.ready` is always true, but a function that reads the child's status directly sees the real state. As a
+    # hint for the user, name the first unready child in the error message.
     unchanged = [each for each in outcomes if each.stored is not None and each.stored.resource_version != NEW_VERSION]
     waiting = f", and may be waiting for {unready[0]}" if (unready := first_unready(unchanged)) else ""
     raise ControllerError(f"the function did not apply all children{waiting}")

@@ -18,8 +18,8 @@ def content_of(obj: Object) -> Json:
 def with_changes(stored: Any, before: Any, after: Any) -> Any:
     """Return `stored` with the changes that led from `before` to `after`.
 
-    `before` is the result of a round trip of `stored` through a model class. If the model does not know a field, or
-    serializes it differently, the field keeps its value from `stored`.
+    `before` is `stored` after it was decoded into a model class and encoded again. That conversion may drop unknown
+    fields or reformat values. Such differences are not changes, so these fields keep their values from `stored`.
     """
     if stored == before == after:
         return stored

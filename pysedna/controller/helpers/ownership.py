@@ -221,8 +221,8 @@ def _write(
             _check_owner(current, reference, adopt=adopt)
     if draft == current.to_dict():
         return current, "unchanged"
-    # `mutate` may have replaced the metadata. Restore the resourceVersion, because we have checked the owners only for
-    # that version of the object. The server then rejects our write if the object has changed since we read it.
+    # The owner check above is valid only for the version of the object that we have read. Send that resourceVersion, so
+    # that the server rejects the write if the object has changed since. `mutate` may have removed it from the draft.
     draft["metadata"]["resourceVersion"] = current.resource_version
     stored = resource.replace(draft)
     return stored, "unchanged" if stored.resource_version == current.resource_version else "updated"

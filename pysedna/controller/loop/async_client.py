@@ -90,8 +90,8 @@ class AsyncResource(Generic[ModelT]):
         """
         if timeout is not None:
             return await self._wait_until(key, predicate, timeout)
-        # Without a timeout, wait in short steps. Cancelling this coroutine does not interrupt the thread that waits,
-        # and the manager cannot stop until that thread has finished its current step.
+        # The wait runs on a thread, which keeps running if this coroutine is cancelled. The manager cannot stop until
+        # that thread has ended. So split an unlimited wait into a series of short waits.
         while True:
             with suppress(Timeout):
                 return await self._wait_until(key, predicate, _WAIT_SECONDS)

@@ -1,10 +1,12 @@
 """`Backlog`: holds back the keys of unchanged objects while a controller starts.
 
-When a controller starts, each watch delivers one initial event for every cached object, which takes seconds for large
-caches. If an object were reconciled as soon as its own event arrived, the initial event of each of its children would
-cause one more reconcile. On the other hand, an object that was edited while the operator was down should not have to
-wait for all initial events. So urgent keys (those with priority 0 or higher) are queued at once, and the other keys are
-queued after the last initial event.
+When a controller starts, each watch delivers an *initial event* (an add event) for every object that is already cached.
+This takes seconds for large caches. The initial event of a child queues the key of the child's owner. If we queued each
+key at once, an owner with ten children could be reconciled eleven times. So we collect the keys, and queue each key
+once after the last initial event.
+
+Keys with priority 0 or higher are urgent, and are queued at once. An example is the key of an object that was edited
+while the operator was down.
 """
 
 from __future__ import annotations
@@ -36,11 +38,10 @@ class Backlog:
         self._queue.add(key, priority=priority)
 
     def release(self) -> None:
-        """Queue the keys that were held back.
+        """Queue the low-priority keys that the method `add` has collected.
 
-        A key that the method `add` has already queued because of its high priority is not queued again. The reconcile
-        of such a key reads from synced caches, so it sees every cached object, even an object whose initial event has
-        not been delivered yet.
+        A key that `add` has already queued as urgent is skipped, even if more events have arrived for the key. These
+        events only announce objects that were already cached, so the urgent reconcile could see those objects.
         """
         with self._lock:
             priorities, self._priorities = self._priorities or {}, None

@@ -35,8 +35,8 @@ from pysedna.controller.loop.watches import CacheOptions
 if TYPE_CHECKING:
     from informers import Client, Resource
 
-# `CachedReader` records the key of each read, up to this many distinct reads. After that, it records only the kind.
-# This bounds the memory of a task (see `Manager.task`), which may keep reading new objects for months.
+# `CachedReader` remembers which objects it has read. Beyond this many objects, it remembers only their kinds. Without
+# the limit, a background task (see `Manager.task`) that reads new objects for months would use more and more memory.
 _NOTED_KEYS = 1000
 
 
@@ -160,12 +160,12 @@ class CachedReader:
         return self.may_have_read_anything or (group, kind, key) in self._read or (group, kind, None) in self._read
 
     def invalidate(self, kind: GroupVersionKind, key: ObjectKey | None) -> None:
-        """Read an object from the server for the rest of this reconcile, because the reconcile is about to write it.
+        """Bypass the caches for an object for the rest of this reconcile, because the object is about to be written.
 
         If `key` is None or has no name, all objects of the kind are read from the server instead of the caches.
         """
-        # Record only kinds that are cached. A long-running task (see `Manager.task`) may write new objects of other
-        # kinds for months, and our record of the written objects (`_written`) would keep growing.
+        # A kind without a cache is always read from the server, so its objects need no entry in `_written`. Leaving
+        # them out saves memory in a background task (see `Manager.task`) that writes new objects for months.
         if any(self._with_content(kind)):
             self._written.setdefault(kind, set()).add(key if key and key.name else None)
 

@@ -78,9 +78,9 @@ class Controller:
     :param min_interval: the minimum number of seconds between the starts of two reconciles of a key
     :param event_delay: returns how many seconds to wait after an event before its key is queued
     :param resync: seconds after which a key is reconciled again even without an event; 0 means never
-    :param selected_only: ignore a key that a watch of another kind produces, unless the key's object is cached. This
-        option matters only if the cache of the reconciled kind has selectors. If the selectors exclude an object, the
-        reconcile would wrongly conclude that the object was deleted
+    :param selected_only: reconcile only objects that are in the cache of the reconciled kind. If that cache has
+        selectors, a watch of another kind may produce the key of an object that the selectors exclude. A reconcile
+        would not find that object in the cache, and would wrongly conclude that the object was deleted
     :param run_all: sends a reconcile's independent requests, possibly concurrently
     :param needs_leadership: whether the manager runs the controller only on the leader. Also available as an attribute
     :param is_ours: returns whether a key belongs to this replica. Other keys are dropped
@@ -194,11 +194,13 @@ class Controller:
             if not poll_until(self.is_ready, stop):
                 return
             self.tick()
-            # Clear the newly assigned buckets (shards of keys), because the initial events queue their keys anyway.
+            # With sharding, this replica may have been assigned new keys while it waited for the caches. The watches
+            # registered below queue all keys of this replica, so the new keys need no separate handling.
             self._take_gained()
             backlog = Backlog(self.queue)
-            # An observer is a callback that sees every event of a watch, and may record facts that every reconcile
-            # needs. So watches with observers also have to deliver their initial events before the workers start.
+            # The workers start once the watches in `first` have delivered an event for each cached object. `first` has
+            # the watch of the reconciled kind, and every watch with observers. Observers are event callbacks that may
+            # save information which the reconciles need.
             first = [self.sources[0], *(source for source in self.sources[1:] if source[0].observers)]
             others = [source for source in self.sources[1:] if not source[0].observers]
             # Each watch delivers its events on its own thread. The watch of the reconciled kind finds the most urgent
@@ -238,7 +240,8 @@ class Controller:
         """
         initial = []
         for watch, informer in sources:
-            # An informer that has not synced may deliver its initial events only after the first reconciles.
+            # An informer that has not synced yet may take arbitrarily long to deliver the events for its existing
+            # objects. Do not let it delay the first reconciles.
             has_synced = informer.has_synced()
             registrations.append(self.register(watch, informer, backlog if has_synced else None))
             if has_synced:
@@ -260,10 +263,10 @@ class Controller:
 
         If the server has stopped serving an optional kind, queue all keys.
         """
-        # If a kind without objects is removed from the server, no watch event reports the removal. So we check whether
-        # more kinds are missing than at the last tick. That check alone would overlook a kind that was installed, seen
-        # by a reconcile, and removed again between two ticks. While such a kind was installed, its informer listed it
-        # successfully. So we also check whether the number of successful lists has changed since the last tick.
+        # Find out whether an optional kind was uninstalled since the last tick. If the kind had no objects, no watch
+        # event tells us. So compare the kinds that are missing now with the kinds that were missing at the last tick.
+        # A kind can also be installed and uninstalled between two ticks, and is then missing both times. To notice
+        # this case, we also compare how often the kind's informer has listed the kind successfully.
         absent = [cache for cache in self.caches if cache.is_absent()]
         missing = {(each.kind, sum(source.snapshots for source in each.informer.status().sources)) for each in absent}
         if missing - self._missing:
@@ -356,7 +359,9 @@ class Controller:
         return event_handler(watch, enqueue)
 
     def _observe(self, event: Event) -> None:
-        if event.new is None:  # clean up here, because a predicate may drop the deletion and no reconcile would follow
+        # Drop our state for a deleted object here. A reconcile cannot be relied on for that, because a predicate may
+        # filter out the delete event.
+        if event.new is None:
             self.processor.forget_if_gone(event.object.key)
 
     def _worker(self, number: int, stop: threading.Event) -> threading.Thread:
@@ -372,8 +377,9 @@ class Controller:
             except ShutDown:
                 return
             try:
-                # Mark the key as running before checking that it belongs to this replica. Otherwise `hand_over`, which
-                # gives keys to another replica, could miss a reconcile that has passed the check and is about to start.
+                # With sharding, `hand_over` reads `_running` to learn which reconciles must end before their keys move
+                # to another replica. Add the key before the `_is_ours` check below. In the opposite order, the key
+                # could move between the two steps, and two replicas would reconcile it at once.
                 with self._lock:
                     self._running.add(key)
                 # Check `stop` too, because a queue that is shutting down still hands out the keys that were ready.

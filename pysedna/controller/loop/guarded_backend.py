@@ -26,7 +26,7 @@ from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.caches import CachedReader
 from workqueue import Clock
 
-# The decoder gets only a small field cache, because a decoded response is used only briefly.
+# `FieldCache` keeps the decoded fields of objects. A small one suffices, because we discard each response right away.
 _decode = ObjectDecoder(cache=FieldCache(1 << 16)).object
 
 
@@ -131,7 +131,8 @@ class GuardedBackend:
             try:
                 response = self._backend.call(request, self._admit(timeout, request))
             except ApiError:
-                # Count the failed write as a read, because its error may reveal whether the object exists.
+                # An error such as NotFound or AlreadyExists tells the reconcile whether the object exists. So note that
+                # the reconcile has read the object.
                 self.reader.note_read(kind, request.key)
                 raise
             self.reader.seen_secrets.add(kind, response)
@@ -206,9 +207,9 @@ def _report_write(request: Request, response: bytes, on_write: OnWrite) -> None:
 def is_held(obj: Object) -> bool:
     """Return whether the server still keeps an object that is being deleted.
 
-    This function follows ``ShouldDeleteDuringUpdate`` in the API server. When an update removes the last finalizer, the
-    server deletes the object. The response to such an update still contains the object, with its previous
-    resourceVersion.
+    When an update removes the last finalizer, the server deletes the object. The response looks as if the object still
+    existed: it contains the object, with its previous resourceVersion. To recognize such a deletion, this function
+    applies the same rules as ``ShouldDeleteDuringUpdate`` in the API server.
     """
     if (obj.api_version, obj.kind) == ("v1", "Namespace") and obj.get("spec", {}).get("finalizers"):
         return True

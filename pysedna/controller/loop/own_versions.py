@@ -12,8 +12,9 @@ from collections.abc import Callable
 
 from informers import Object, ObjectKey
 
-# The maximum number of writes that are remembered until their events arrive. A limit is needed, because a relist can
-# skip an event, which then never arrives. Forgetting a write too early only causes an extra reconcile.
+# We remember each of our writes until its watch event arrives, but at most this many writes. We need a limit because
+# some events never arrive: an informer that has to list its objects anew misses events. If we forget a write too early,
+# we mistake its event for a change by another client, which costs one extra reconcile.
 _AWAITED_EVENTS = 4096
 ABSENT = ""
 """The resourceVersion that stands for an object that does not exist."""
@@ -22,8 +23,8 @@ ABSENT = ""
 class OwnVersions:
     """Tracks our own writes to objects of one kind, until the watch events for these writes arrive. Thread-safe.
 
-    :param release: events are held back during our own write. If such an event turns out to come from another client,
-        this function is called with the old state of the object (if there is one), and then with the new state
+    :param release: called for an event that arrived during one of our writes, once the response shows that another
+        client caused the event. It is called with the object's old state (if there is one), and then with the new state
     """
 
     def __init__(self, release: Callable[[Object], None]) -> None:
@@ -31,7 +32,7 @@ class OwnVersions:
         self._lock = threading.Lock()
         # Maps (key, resourceVersion before our write) to the resourceVersion after our write.
         self._successors: OrderedDict[tuple[ObjectKey, str], str] = OrderedDict()
-        # The held-back events of each object that has a write in flight.
+        # For each object that we are writing right now, the (old, new) pairs of the events that arrived meanwhile.
         self._held: dict[ObjectKey, list[tuple[Object | None, Object]]] = {}
 
     def write(self, key: ObjectKey, version: str, send: Callable[[], Object]) -> Object:

@@ -72,8 +72,9 @@ class OwnWrites:
     def wait(self, key: ObjectKey, timeout: float) -> None:
         """Block until the caches show all writes for `key`. Raises informers.Timeout or InformerStopped.
 
-        After one call has timed out, further calls check the caches without blocking, until the caches have caught up.
-        Otherwise a failed watch would keep all workers waiting here, and no other key would be reconciled.
+        If a watch has failed, its cache stops advancing, and every call would block for the whole timeout. All workers
+        could end up waiting here, and no other key would be reconciled. So after one timeout, calls no longer block:
+        they raise at once if a write is missing from the caches. Calls block again once the caches have caught up.
         """
         try:
             self._wait_for_caches(key, 0.0 if self._late else timeout)
@@ -117,8 +118,8 @@ def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) 
 def _wait_for_write(cache: Cache, stored: Object, timeout: float) -> None:
     """Wait for the watch event of a write.
 
-    If the cache's selectors exclude `stored`, an event arrives only if the write removes the object from the cache. So
-    there is nothing to wait for if the object is neither selected nor cached.
+    A cache with selectors gets events only for objects that match the selectors before or after the write. If `stored`
+    does not match and the object is not in the cache, no event will come, so this function returns at once.
     """
     cached = cache.get(stored.key) if cache.informer.has_synced(stored.namespace) else None
     is_cached = cached is not None and cached.uid == stored.uid
@@ -127,8 +128,8 @@ def _wait_for_write(cache: Cache, stored: Object, timeout: float) -> None:
 
 
 def _until(is_listed: Callable[[], bool], wait: Wait) -> Wait:
-    """Return a function that calls `wait`, unless the cache has relisted since the write.
+    """Return a function that calls `wait`, unless the informer has listed all its objects anew since the write.
 
-    A cache that has relisted after the write either shows the write already, or will never get a watch event for it.
+    Such a list already reflects the write. No watch event for the write will follow, so `wait` might wait in vain.
     """
     return lambda timeout: None if is_listed() else wait(timeout)

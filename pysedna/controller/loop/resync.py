@@ -1,9 +1,12 @@
 """`Resync`: the keys that a controller may have to reconcile again although no event asks for it.
 
-A reconcile may have seen a state that no event will ever show, such as a child that was created and deleted while the
-watch was down. So when events are lost, the controller queues all keys again. As a safety net, it also queues a key
-that has not been reconciled for a whole resync period. A key is tracked only after its first reconcile. Otherwise a
-resync would queue objects that the controller's predicates exclude.
+When a watch loses events, the controller queues all keys that are tracked here. For example, a reconcile may have seen
+a child that was created and deleted while the watch was down. No event will ever report that this child is gone.
+
+As a safety net, the controller also queues a key that has not been reconciled for a whole resync period.
+
+A key is tracked only from its first reconcile on. So an object that the controller's predicates exclude is never
+tracked, and is never queued by a resync.
 """
 
 from __future__ import annotations

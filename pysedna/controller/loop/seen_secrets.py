@@ -83,6 +83,6 @@ def _spellings(secret: Mapping[str, Any]) -> Iterator[str]:
     for value in (*values, *map(base64.b64decode, (secret.get("data") or {}).values())):
         text = value.decode(errors="replace").strip()
         yield from (text, repr(value)[2:-1], base64.b64encode(value).decode())
-        # Also yield each line, because a message might not contain the value in one piece. The value may have been
-        # indented, or a parser's error may quote a single line of it.
+        # Yield each line of a multi-line value separately, because an error message may not contain the value verbatim.
+        # For example, a template may have indented the lines, or a parser's error may quote only one line.
         yield from map(str.strip, text.splitlines())

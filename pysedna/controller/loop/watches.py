@@ -21,8 +21,8 @@ ALL_NAMESPACES = ""  # as metav1.NamespaceAll
 LOW_PRIORITY = -100
 _BULK_PRIORITY = -50  # below an object that has just changed (0), but above objects that have probably not changed
 _FEW_KEYS = 10  # if an event maps to more keys than this, the keys get at most `_BULK_PRIORITY`
-# The items are ObjectKey and not KeyLike. Otherwise a map that returns a single string would pass type checking,
-# because a string is an iterable of strings.
+# A mapping function must return `ObjectKey`s, not the broader `KeyLike`, which includes strings. A string is itself an
+# iterable of strings, so with `KeyLike` a type checker would accept "ns/name" where ["ns/name"] was meant.
 Map = Callable[[Object], Iterable[ObjectKey]]
 
 
@@ -161,8 +161,9 @@ def every_object(obj: Object) -> Iterable[ObjectKey]:
 def to_all_keys(watch: Watch, keys: Callable[[], Iterable[ObjectKey]]) -> Watch:
     """Return `watch` with the placeholder `every_object` replaced by a mapping that returns all `keys`.
 
-    The returned watch drops initial events, because each of them would queue all keys. Nothing is lost, because the
-    controller queues all keys anyway when it starts, and again if a cache syncs only after the start.
+    At startup, a watch delivers an add event for each existing object. The returned watch drops these events, because
+    each of them would queue all keys. No reconcile is missed: the controller queues all keys when it starts, and
+    whenever one of its caches finishes syncing after the start.
     """
     predicates = [lambda event: event.reason is not Reason.INITIAL, *watch.predicates]
     return replace(watch, map=lambda obj: keys(), predicates=predicates)
@@ -194,8 +195,8 @@ def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event, int], None]
 def mapped_keys(to_keys: Map, obj: Object) -> Iterable[ObjectKey]:
     """Call the map of a `Watch`, and return the keys for `obj`.
 
-    Raises TypeError if the map returns a single key instead of a list of keys. Otherwise the caller would iterate over
-    the single key, and mistake its parts for keys.
+    Raises TypeError if the map returns a single key instead of a list of keys. A key is itself iterable, so without
+    this check the caller would mistake the key's parts for keys.
     """
     keys = not_coroutine(to_keys(obj), "map")
     is_list = isinstance(keys, Iterable) and not isinstance(keys, str | ObjectKey | Mapping)

@@ -36,9 +36,9 @@ if TYPE_CHECKING:
     from informers import Client
 
 _log = logging.getLogger(__name__)
-# Seconds that the elector waits for the workers after the election is cancelled. The wait is short, because the manager
-# has already waited for the workers before it cancels the election. A worker that is still running by then is unlikely
-# to end soon.
+# Seconds that the elector waits for running workers when the manager cancels the election at shutdown. By then, the
+# manager has already waited for the workers itself. A worker that is still running is probably stuck, so the elector
+# waits only briefly.
 _WORKER_TIMEOUT = 0.5
 _LOOKUP_TIMEOUT = 0.25  # seconds to look up the new leader after we lose the lease; keep it short to exit quickly
 
@@ -132,7 +132,7 @@ class Campaign:
 
     @property
     def leadership(self) -> leaderelection.Leadership:
-        """This manager's current or past term of office as the leader. Raises NotLeading if it was never elected."""
+        """The `Leadership` from this manager's election, even if it has ended. Raises NotLeading if never elected."""
         if self._leadership is None or not self._has_led:
             raise NotLeading("this manager is not the leader")
         return self._leadership

@@ -87,8 +87,8 @@ class Lifecycle:
         self.events = EventBroadcaster(client, on_result=PrometheusEventMetrics(registry))
         self.runtime = Runtime(owner, name, partial(self._on_failure, Runtime.name))
         self._base_runnables = RunnableGroup(name, self._on_failure)
-        # The failure of a lifespan is kept here, because nobody reads the manager's message queue (`_inbox`) during
-        # shutdown.
+        # The exception of a failed lifespan (see `Manager.lifespan`). Failures normally reach `run` through the queue
+        # `_inbox`. But a lifespan can fail during shutdown, when `run` no longer reads that queue.
         self._lifespan_failure: RunnableFailed | None = None
         self._base_runnables.add(self.runtime)
         self.others = RunnableGroup(f"{name}-others", self._on_failure)
@@ -226,8 +226,8 @@ class Lifecycle:
         self._wait_for_caches(stop)
 
     def _catch_up(self) -> None:
-        # The watches may have stalled while this replica was on standby. If they have stalled, the client's idle
-        # connections are probably dead too.
+        # This replica has just been elected. While it was on standby, its connections may have died unnoticed, leaving
+        # the caches stale. Close the idle connections first, so that the caches catch up over new connections.
         self._client.drop_idle_connections()
         self._informers.catch_up()
         self._start_monitor()
@@ -272,7 +272,7 @@ class Lifecycle:
         informers, required = self._informers.informers(), self.required_informers()
         if text := _describe_unsynced(required):
             raise ControllerError(text)
-        # Also fail for a cache that has synced but now reports an error, because its content may be stale.
+        # A cache that has synced may be stale if its informer now reports an error. Fail the check in that case.
         statuses = [informer.status() for informer in required]
         if text := by_reason((status.name, status.last_error) for status in statuses if status.last_error):
             raise ControllerError(text)

@@ -281,8 +281,8 @@ class Manager(Declarations):
                 spec, own, queue=queue, cache_of=self._watched.cache, clock=self._clock, verdicts=self._verdicts
             )
             controller = self._add_controller(name, handler, queue, [*handler.watches, *watches], owned, options)
-        # A standby replica has the same paused objects in its cache as the leader. So the standby reports 0 in the
-        # metric that counts paused objects. Otherwise a sum over all replicas would count each object several times.
+        # Every replica exports a metric that counts paused objects, and every replica has these objects in its cache.
+        # A replica on standby reports 0, so that a sum over all replicas counts each object only once.
         is_leader_only = self._lifecycle.controller_group(controller.needs_leadership) is self._lifecycle.leaders
         is_active = self.is_leader if is_leader_only else lambda: True
         is_ours = self._lifecycle.key_filter(controller.needs_leadership)
@@ -383,8 +383,8 @@ class Manager(Declarations):
         def reconcile(key: ObjectKey) -> None:
             for controller in self.controllers():
                 is_task = isinstance(controller.reconciler, ObjectTasks)
-                # Skip controllers that have not cached the object. If their cache is only lagging behind, the object's
-                # own event will queue the key later.
+                # Queue the key only in controllers that have the object in their cache. If a cache merely lags behind,
+                # its controller queues the key anyway when the object's add event arrives.
                 if controller.kind == kind_of(kind) and not is_task and controller.cache.has(key):
                     controller.enqueue(key)
 
@@ -549,7 +549,7 @@ class Manager(Declarations):
 
     @property
     def leadership(self) -> Leadership:
-        """This manager's term of office as the leader, to be passed to `leaderelection.fenced_update`.
+        """The `Leadership` that this manager got when it was elected. Pass it to `leaderelection.fenced_update`.
 
         Raises NotLeading if the manager has not been elected yet, or runs without leader election.
 

@@ -1,8 +1,9 @@
 """Finds the operator's own CRDs among the variables of its module. These CRDs are installed before the operator starts.
 
-A module may also hold CRDs that a reconciler applies as children. If we installed such a CRD beforehand, the reconciler
-would reject it, because the reconciled object would not own it. In addition, uninstalling the operator would delete
-that CRD with all its objects.
+A module may also define CRDs that a reconciler creates as children of a reconciled object. Such a CRD must not be
+installed with the operator, for two reasons. First, the reconciler would find an existing CRD that the reconciled
+object does not own, and would report a conflict. Second, uninstalling the operator would delete the CRD, and with it
+all objects of that kind.
 """
 
 from collections.abc import Mapping

@@ -84,11 +84,11 @@ class Sharding:
         return bucket_of(str(key)) in self._buckets
 
     def offer(self) -> None:
-        """Tell the elector how much of its work this replica can do. Thread-safe.
+        """Tell the elector how much of its work this replica can do, as an `Ability`. Thread-safe.
 
-        A lower `Ability` makes this replica's keys move to other replicas. A cache often fails only for a moment, and
-        moving the keys would cost more than waiting. So a lower ability is reported only after it has lasted for one
-        lease duration.
+        When a cache fails, the replica can do less, and reporting that makes its keys move to other replicas. Many
+        cache failures are brief, so waiting is cheaper than moving the keys. This method therefore reports a drop in
+        ability only after the drop has lasted for one lease duration.
         """
         if self._has_healthy_caches():
             ability = Ability.FULL
@@ -139,9 +139,10 @@ class Sharding:
     def _check_lead(self) -> None:
         """Raise if this replica should give up the leadership to a replica whose caches work better.
 
-        This replica gives up the leadership when another replica has reported a higher `Ability` for a whole lease
-        duration. The runnables of a leader cannot be started a second time, so this replica could never lead again. The
-        replica therefore ends its process, as a deposed leader does in an election without sharding.
+        That is the case once another replica has reported for a whole lease duration that it can do more of its work
+        (see `Ability`). The exception ends this process, as the loss of the lease does in an election without sharding.
+        The process has to end because the leader's runnables can be started only once. After stopping them, the
+        process could never be the leader again.
         """
         now = self._clock.now()
         if not self._has_gained_lead or self._is_leaving or self._ability >= self._elector.highest_ability:

@@ -59,8 +59,8 @@ def role_permit(obj: object, namespace: str | None = None) -> RolePermit:
     if kind in BINDINGS:
         needed = [_bind(manifest.get("roleRef") or {}, subject)]
     elif (manifest.get("aggregationRule") or {}).get("clusterRoleSelectors"):
-        # An aggregated ClusterRole can collect any rule. Without "escalate" and "bind", the API server would accept it
-        # only from a cluster administrator.
+        # An aggregated ClusterRole gets its rules from other ClusterRoles, so it could end up granting anything. The
+        # API server therefore requires either full cluster-admin rights, or the verbs "escalate" and "bind".
         if not name:
             raise ValueError("a ClusterRole with an aggregationRule needs a metadata.name, to limit escalate to it")
         needed = [Permission(RBAC_GROUP, "clusterroles", verb, name) for verb in ("bind", "escalate")]

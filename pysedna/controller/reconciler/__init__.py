@@ -23,7 +23,8 @@ An object with the annotation pysedna.io/paused skips all these steps. The modul
 
 Invariants:
 
-- The work queue gives a key to one worker at a time, and only that worker uses the object's `record.Record`.
+- The work queue gives a key to one worker at a time. So only one thread at a time uses the in-memory state that we keep
+  for an object (`record.Record`).
 - The user's function may change its copy of the object, but only changes to the status are stored. These changes are
   merged with what other clients have written in the meantime, and are stored even if the function raises.
 - An unchanged status is not written. The watch event of our own status write causes no reconcile, see `object_events`.

@@ -34,8 +34,9 @@ def call_function(function: Function, children: ChildSet, session: StatusSession
 class PruneAfterwards:
     """A context manager around the call of the user's function. On exit, it prunes children that are no longer desired.
 
-    If the function raised only because a child could not be written, all desired children are still known. We prune in
-    that case too, because an old child may hold a port or a quota that the new child needs.
+    If the function raises, we normally do not prune, because it may not have declared all its children yet. The
+    exception is an error from writing a child: the desired children are known by then, so we prune. Pruning may even
+    fix that error, because an obsolete child may use a port or a quota that the new child needs.
     """
 
     def __init__(self, children: ChildSet) -> None:

@@ -36,15 +36,16 @@ class ReportFailure:
 
     def _report(self, error: Exception) -> None:
         obj = self._session.baseline.seen
-        # A conflict usually means only that we wrote from an outdated copy. When the write of a child conflicts,
-        # however, the library retries with a fresh copy. So a child's conflict that arrives here counts as a failure.
+        # A ConflictError usually means only that we wrote an outdated copy of an object, which is not worth reporting.
+        # For a child, however, the library has already retried the write with a fresh copy. If the write of a child
+        # keeps conflicting, we report the conflict as a failure.
         is_rejection = self._children.failures.has_escalated(error)
         stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict") and not is_rejection
         is_abandoned = stale or results.decide(error).ending is results.Ending.ABANDONED
-        # A conflict or a cancellation is not a failure of the object, so it gets no event and no Ready=False. We still
-        # save the status changes that the function has made so far.
-        # We also report no failure if we no longer manage the object and the last part of its cleanup hits a temporary
-        # error. Our finalizer may already be gone, and then no later reconcile would clear a reported failure.
+        # In two cases, we save the function's status changes, but record no event and do not set Ready=False:
+        # - The reconcile ended with a harmless conflict or was cancelled. Nothing is wrong with the object.
+        # - We were finalizing the object, had pruned all its children, and then hit a temporary error. Our finalizer
+        #   may already be gone. Without it we would not reconcile the object again, and Ready=False would stay forever.
         if is_abandoned or (self._children.pruner.has_pruned_all and is_temporary(error)):
             self._try(self._session.write_without_report)
             return

@@ -1,4 +1,4 @@
-"""`Finalization`: the steps of one reconcile of an object that is being deleted, or has opted out of being managed."""
+"""`Finalization`: the steps of one reconcile of an object that is being deleted, or that `manages` now rejects."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class Finalization:
             return status.FINALIZING
         outcomes = [*self._children.outcomes.values()]
         if any(outcome.waiting for outcome in outcomes) and (unready := first_unready(outcomes)):
-            return status.not_ready(*unready)  # children of a later stage are still waiting to be applied
+            return status.not_ready(*unready)  # some children cannot be applied until this child is ready
         return None
 
     def _delete_children(self, seen: Policy | None) -> Verdict | None:
@@ -55,13 +55,14 @@ class Finalization:
         If we have to wait for a child, return the reason and message for the Ready condition. Otherwise return None.
         """
         self._owner.check_not_deleted_meanwhile()
-        # While `finalize` was running, the object may have changed so that `manages` accepts it again. Read the object
-        # from the server before we delete children.
+        # If the object is not being deleted, we are cleaning up because the user's function `manages` returned False
+        # for it. Someone may have edited the object meanwhile, so that `manages` returns True. Check the object on the
+        # server before we delete its children.
         live = None if self._owner.latest.is_deleted else self._owner.read_live()
         if live is not None and self._spec.is_managed(live):
             raise Cancelled("the object has opted in again")
         outcomes = [*self._children.outcomes.values()]
-        self._pruner.find_policy(seen, outcomes)  # called again, because `finalize` may have created a child
+        self._pruner.find_policy(seen, outcomes)  # repeats the call in `run`, since `finalize` may have created a child
         self._pruner.finalize(outcomes)
         if (child := self._pruner.waits_for) is None:
             if self._owner.latest.is_deleted:
@@ -82,6 +83,6 @@ class Finalization:
         elif self._session.is_changed():
             self._session.write(None)
         self._owner.remove_finalizers(self._spec.finalizers)
-        # An object that has only opted out of being managed still exists, so no deletion event follows. Reconcile once
-        # more, so that the reconciler drops its in-memory state for the object.
+        # We drop our in-memory state for an object in the reconcile that follows its delete event. If we cleaned up
+        # because `manages` returned False, the object stays and there is no such event. So request that reconcile.
         return Result(requeue_after=0) if has_opted_out else None

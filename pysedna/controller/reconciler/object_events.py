@@ -52,7 +52,11 @@ class ObjectEvents:
         self._delays: TTLCache[ObjectKey, float] = TTLCache(math.inf, _RESET_AFTER, clock.now)
 
     def observe(self, event: Event) -> None:
-        """Remember the deletion policy that an event shows. By the time we reconcile, the cached object may lack it."""
+        """Remember whether a deletion orphans the object's children, as far as `event` shows.
+
+        The finalizers "orphan" and "foregroundDeletion" show this policy. The garbage collector may remove these
+        finalizers before we reconcile the object, so the reconcile cannot rely on the cached object.
+        """
         obj = event.object
         if event.new is None:
             self.deletions.pop(obj.uid, None)
@@ -76,9 +80,9 @@ class ObjectEvents:
             # for the new version, the reconcile reports the error.
             return True
         if pause_changed(event) or opts_in_or_out:
-            # The object was paused or resumed, or the result of `manages` has changed. Predicates that filter updates
-            # must not hide such a change, but predicates that exclude the whole object still apply. So we present the
-            # event to the predicates as an add event, which an update filter lets pass.
+            # The object was paused or resumed, or the result of `manages` has changed. A predicate that filters
+            # updates, such as `generation_changed`, must not hide this event. A predicate that excludes the object
+            # altogether, such as `label_selector`, must apply. We get both by passing an add event to the predicates.
             added = Event(EventType.ADD, None, new, event.reason)
             return new.key in self._reconciled or all(predicate(added) for predicate in self._predicates)
         # Ignore the event of our own status or finalizer write. That event would trigger a reconcile at once, before
@@ -97,8 +101,9 @@ class ObjectEvents:
     def _correct_later(self, key: ObjectKey) -> None:
         """Schedule a reconcile that restores our Ready condition.
 
-        A delayed write, a person or another operator has changed the condition. Another operator would overwrite each
-        of our corrections again, so the delay doubles every time.
+        The condition was overwritten by a person, by another operator, or by a write request that arrived late.
+        Another operator might overwrite it after each of our corrections. To slow down such a loop, the delay doubles
+        with each correction.
         """
         delay = self._delays[key] = min(2 * self._delays.get(key, 0.0), _LONGEST_DELAY) or _FIRST_DELAY
         _log.debug("%s %s: queued because another client has replaced Ready, due in %g s", self._spec.name, key, delay)

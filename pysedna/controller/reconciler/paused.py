@@ -22,8 +22,8 @@ def report_pause(owner: OwnerHandle, children: ChildSet, session: StatusSession,
     verdict, result = status.ON_HOLD, None
     if owner.latest.is_deleted:
         verdict = status.DELETION_ON_HOLD
-        # The deletion policy is known from watch events, and would be lost if the operator restarted during the pause.
-        # So record the policy on the object now.
+        # Whether the deletion orphans the children is known only from watch events, which we keep in memory. The
+        # operator may restart during the pause, so save this deletion policy on the object now.
         children.pruner.find_policy(seen)
     elif (function := session.shared.spec.while_paused) is not None:
         result = call_function(function, children, session)

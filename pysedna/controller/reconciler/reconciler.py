@@ -91,17 +91,17 @@ class ObjectReconciler:
         self.watches = [replace(own, predicates=[events.should_reconcile], observers=[events.observe]), *kinds.watches]
         self._queue, self._clock = queue, clock
         self._lock = threading.Lock()
-        # The owners that we have recently finalized. A child may still appear for them, because a create request can
-        # take effect after it has timed out. If that child has no owner reference, the garbage collector ignores it, so
-        # we must delete it. An owner that has only opted out of being managed still exists, so we must delete its late
-        # child even if the child has an owner reference.
+        # The reconciled objects that we have recently finalized. A child of such an object can appear after the
+        # cleanup, because the server may carry out a create request that has timed out on our side. We have to delete
+        # that child ourselves if the garbage collector will not. That is so if the child has no owner reference, or if
+        # its owner was not deleted but was finalized because `manages` returned False.
         self._awaiting: TTLCache[ObjectKey, Object] = TTLCache(math.inf, _LATE_SECONDS, clock.now)
 
     def count_paused(self, is_ours: KeyFilter) -> int:
         """Return how many of this replica's objects are paused. Thread-safe."""
         paused = self._cache.by_index(self._paused_index, _PAUSED)
-        # Count an object as managed if we keep a `Record` for it. If we called the user's function `manages` here
-        # instead, an exception for one object would fail the whole metrics scrape.
+        # Count only objects that we manage. We do not ask the user's function `manages`, because an exception from it
+        # would fail the whole metrics scrape. We check for an entry in `_records`, which only managed objects get.
         return sum(is_ours(obj.key) for obj in paused if self.spec.manages is None or obj.key in self._records)
 
     def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
@@ -134,8 +134,8 @@ class ObjectReconciler:
         if obj.deletion_timestamp is not None:
             if not is_finalizing:
                 return None
-            # The cache shows that an object is being deleted before the watch event is delivered to us. That event may
-            # be the only evidence of whether the deletion orphans the children, so wait for the event.
+            # The cache is updated before the watch event reaches our handler, so we may not have seen the event of this
+            # deletion yet. Wait for it, because only the event may show whether the deletion orphans the children.
             if obj.uid not in self._events.deletions:
                 return _LOADING
         owner, children, session = self._begin(obj, record, attempt)
@@ -148,8 +148,8 @@ class ObjectReconciler:
         finally:
             if children.needs_another_reconcile():
                 self._queue.add(key)
-            # Remember that we have finalized this owner even after an error, so that we can delete children that appear
-            # late. The request that removes the finalizer may have timed out on our side and still have succeeded.
+            # Remember a finalized object, so that `_delete_late_children` can delete children that appear afterwards.
+            # Do this even after an exception: a request to remove our finalizer may have succeeded despite a timeout.
             if children.pruner.has_pruned_all or (record.unanswered and children.pruner.may_delete_outside):
                 with self._lock:
                     self._awaiting[obj.key] = obj
@@ -191,9 +191,10 @@ class ObjectReconciler:
             raise TerminalError(f"no {cache.kind.kind} can have the key {str(key)!r}: {error}") from None
         if (obj := self._if_ours(cached)) is None:
             return None
-        # Read from the server in two cases. First, the cache may hold only a part of the object, but the user's
-        # function expects all of it. Second, the cached object may have opted out of being managed. Unlike a deletion,
-        # an opt-out can be undone, so confirm it before cleaning up.
+        # The cached object is not good enough in two cases, so we read from the server:
+        # - The cache stores only a part of each object, but the user's function expects the whole object.
+        # - `manages` returns False for the cached object, so we are about to delete its children. The cache may be
+        #   stale, and `manages` may return True for the current object.
         if cache.options.is_partial or (self.spec.is_finalizing(obj) and obj.deletion_timestamp is None):
             return self._if_ours(get_live(attempt.client.resource(cache.kind), key))
         return obj
@@ -210,8 +211,8 @@ class ObjectReconciler:
     def _delete_late_children(self, key: ObjectKey, current: Object | None, attempt: Attempt) -> None:
         """Delete the children that appeared after we had finalized their owner.
 
-        We do this only for owners that this process has finalized. Any other child without an owner may come from a
-        backup whose owner has not been restored yet.
+        We do this only for owners that this process has finalized. A missing owner alone is no reason to delete a
+        child: during a restore from a backup, the child may be restored before its owner.
         """
         with self._lock:
             if current is None:  # this only frees memory, because `get` ignores expired entries anyway

@@ -92,9 +92,10 @@ class Reconciliation:
             return status.ALL_READY
         if not self._spec.owns:
             return None  # the reconciler owns no kinds, so the function has no children left to apply
-        # The function returned before applying all children. observedGeneration still advances, so tools such as
-        # kstatus would read an old Ready=True as success for the new spec. So set the reason of Ready to NotApplied.
-        # Skip this if the function maintains its own Ready condition, or if an earlier failure is still unresolved.
+        # The function returned before applying all children, but we advance observedGeneration anyway. If Ready=True
+        # from an earlier reconcile stayed, tools such as kstatus would conclude that the new spec is rolled out. So we
+        # set Ready to Unknown with the reason NotApplied. There are two exceptions: we keep a valid Ready condition
+        # that the function has set itself, and we keep reporting an earlier failure that is unresolved.
         baseline = self._session.baseline
         if status.has_current_ready_of_function(baseline.stored, baseline.seen.generation):
             return None

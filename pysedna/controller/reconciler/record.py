@@ -28,7 +28,7 @@ class Record(Memory):
         self.left: Sequence[ChildId] = ()
         """Children that are no longer desired but were not deleted, and that we have already warned about."""
         self.pause: Verdict | None = self.verdict
-        """Used to report a pause only once: if its reason is Paused, we have already recorded the Kubernetes event."""
+        """If this has the reason Paused, the Kubernetes event about the object's pause has already been recorded."""
         self.status_error: type[Exception] | None = None
         """The type of the error of the last failed status write. A repeated error is not logged as a warning again."""
 

@@ -77,8 +77,8 @@ class ReconcilerSpec:
     def needs_finalizer(self) -> bool:
         """Whether every managed object gets our finalizer.
 
-        The option `manages` needs the finalizer too. Once `manages` returns False for an object, the finalizer is the
-        only record that we managed the object.
+        The option `manages` requires the finalizer even without a `finalize` function. When `manages` returns False for
+        an object, only the finalizer tells us that we managed the object earlier and have to clean up.
         """
         return self.finalize is not None or self.manages is not None
 
@@ -106,8 +106,9 @@ class ReconcilerSpec:
         if finalizer_of(self.name) in finalizers:
             # Check for a deletion first, so that an exception in `manages` cannot block the deletion.
             return is_deleted or not self.is_managed(obj)
-        # A finalizer from `former_finalizers` does not prove that the object was ours, because all operators built on
-        # kopf use one and the same finalizer name. So also check that the user's function `manages` accepts the object.
+        # The object may have the finalizer of an earlier operator (`former_finalizers`). All operators built on kopf
+        # share one finalizer name, so that finalizer could belong to an unrelated operator. Clean up only if the user's
+        # function `manages` accepts the object.
         return is_deleted and not self.finalizers.isdisjoint(finalizers) and self.is_managed(obj)
 
     def permits(self, options: CacheOptions, resources: Resources) -> Iterator[Permit]:
@@ -132,7 +133,10 @@ class ReconcilerSpec:
                 yield Permit(kind, verbs, child.namespaces, subresource)
 
     def _is_noted(self, child: Owns, resources: Resources) -> bool:
-        """Return whether a child of this kind may need bookkeeping on its owner: our finalizer, or completed Jobs."""
+        """Return whether we may have to patch the reconciled object because of a child of this kind.
+
+        The patch adds our finalizer, or notes which Jobs have completed.
+        """
         outside = child.namespaces is not None or not resources[child.kind].namespaced
         kind = kind_of(child.kind)
         return (kind.group, kind.kind) in (CRD, ("batch", "Job")) or (outside and resources[self.kind].namespaced)

@@ -42,7 +42,7 @@ class Verdict(NamedTuple):
 
     @property
     def is_lasting(self) -> bool:
-        """Whether this is a lasting failure, which stays in the condition until a reconcile applies the children."""
+        """Whether this is a failure that stays in the Ready condition until a reconcile has applied the children."""
         return self.reason in (RECONCILE_FAILED, _CHILD_FAILED)
 
 
@@ -77,7 +77,7 @@ def not_ready(child: ChildId, state: Readiness) -> Verdict:
 
 
 def worst(verdicts: Iterable[Verdict]) -> Verdict | None:
-    """Return the verdict with the most severe reason. Used if several reconcilers share one Ready condition."""
+    """Return the entry with the most severe reason. Used if several reconcilers share one Ready condition."""
     return min(verdicts, key=lambda verdict: (_REASONS.index(verdict.reason), verdict.message), default=None)
 
 
@@ -97,8 +97,9 @@ def with_report(
     :param stored: the status that is currently on the server
     :param fields: the members of `REPORTED_FIELDS` that the kind supports
     """
-    # If the kind cannot store our Ready condition, we cannot report the reason NotApplied. In that case, keep the old
-    # observedGeneration, which is then the only sign that the children have not been applied.
+    # If the function returned before applying all children, we normally say so in Ready, with the reason NotApplied.
+    # Some kinds cannot store our Ready condition. For these kinds, keep the old observedGeneration, so that clients can
+    # see that the new spec has not been applied.
     is_silent = report is not None and report.ready == NOT_APPLIED and not {CONDITIONS, VERDICTS} <= {*fields}
     # While an object is paused, edits of its spec are not applied, so observedGeneration must not advance. If the
     # object was created paused, write 0, because kstatus treats a missing observedGeneration as success.
@@ -110,8 +111,8 @@ def with_report(
         return result
     stamp = {GENERATION: generation} if CONDITION_GENERATION in fields else {}
     is_history = len({condition["type"] for condition in conditions}) < len(conditions)
-    # If we cannot keep our conditions up to date in this object, remove the conditions that we wrote earlier. Otherwise
-    # they would stay forever.
+    # We cannot maintain our conditions if the list has duplicate types (`is_history`), or if the kind's schema rejects
+    # them. Remove any that we wrote earlier, because they would never be updated.
     if report is not None and (is_history or VERDICTS not in fields):
         conditions = [each for each in conditions if not (each["type"] == READY and is_ours(each))]
         conditions, report = _with_children(conditions, Report(report.reconciler, left=(), paused=())), None
@@ -174,8 +175,8 @@ def _with_ready(conditions: list[Json], stored: Json | None, verdict: Verdict | 
     if verdict is not None:
         value = "Unknown" if verdict.reason in (_NOT_APPLIED, _PAUSED) else str(verdict == ALL_READY)
         return _with(conditions, {"type": READY, "status": value, **verdict._asdict()})
-    # We have nothing to report in Ready. That means this reconcile has not failed, because a failed reconcile always
-    # reports its error. So if Ready still holds our report of an earlier failure or pause, remove the condition.
+    # `verdict` is None, so this reconcile has nothing to put into Ready. A failed reconcile always has a verdict, so
+    # this one has not failed. If Ready shows an earlier failure or pause, it is out of date, so remove it.
     return [each for each in conditions if each != stored or each.get("reason") not in (*_FAILURES, _PAUSED)]
 
 

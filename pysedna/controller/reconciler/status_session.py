@@ -121,8 +121,8 @@ class StatusSession:
             combined = self.shared.verdicts.combine(owner.obj, spec.name, verdict)
             has_failed = verdict is not None and verdict.is_failure
             sets_ready = not has_failed and combined is not None and self.function_sets_ready()
-            # If the cleanup of a deleted object has failed, the cause may be that a cache of children cannot be read.
-            # Looking up the paused children needs those caches too and would also fail, so skip the lookup.
+            # Listing the paused children requires the caches of children. An unreadable cache may be the very reason
+            # why the cleanup of a deleted object has failed. Skip the list then, so that we can report that failure.
             paused = None if has_failed and owner.latest.is_deleted else self._children.paused()
             return Report(spec.name, None if sets_ready else combined, left, paused)
 
@@ -149,8 +149,8 @@ class StatusSession:
     def _store(self, change: Change, report: Reporter | None, client: Client) -> None:
         """Write the status.
 
-        After a temporary error, `change` is kept and the next reconcile stores it first. That way, the function does
-        not repeat a step that it has recorded in the status.
+        If the write fails with a temporary error, `change` is kept in memory. The next reconcile stores it before it
+        calls the user's function. So a function that notes its completed steps in the status does not repeat them.
         """
         writer = StatusWriter(self._owner, self.baseline, self.shared.fields, client, is_custom(self.shared.spec.kind))
         self.record.unsaved = None
@@ -164,7 +164,8 @@ class StatusSession:
     def _plan_update(self, update: Callable[[Any], None], current: Object) -> Json | None:
         """Call `update` with a copy of `current`, and return the patch that stores its changes to the status."""
         seen = self.baseline.seen
-        # Without the status subresource, a write of the status also increments the generation.
+        # A new generation does not prove that the spec has changed, because a kind without the status subresource also
+        # gets a new generation from a status write. So compare the content as well.
         has_new_spec = current.generation != seen.generation and content_of(current) != content_of(seen)
         if has_new_spec or current.deletion_timestamp != seen.deletion_timestamp:
             raise Cancelled("the object has changed")
@@ -177,8 +178,8 @@ class StatusSession:
         return None if before == after or desired == stored else {"status": merge_patch(stored, desired)}
 
     def _warn_of_remaining_children(self, left: Sequence[ChildId]) -> None:
-        # Warn only once about children that are no longer desired but were not deleted. After a restart, our in-memory
-        # list of these children is empty, but the stored ChildrenLeft condition shows that we have already warned.
+        # Warn only once about children that are no longer desired but were not deleted. We remember in memory which
+        # children we have warned about. After a restart, the object's ChildrenLeft condition provides that information.
         if left and left != self.record.left and status.describe_left(left) not in str(status_of(self.baseline.seen)):
             self._owner.warn(status.CHILDREN_LEFT, status.describe_left(left))
         self.record.left = left

@@ -146,8 +146,9 @@ class StatusWriter:
         return True
 
     def _write_without_report(self, change: Change, error: InvalidError) -> None:
-        # The server's error may also mention a required field that the user's function has not set yet. That does no
-        # harm, because `ReportedFields.give_up` ignores fields that the library does not write.
+        # `rejected` lists the fields that the server has complained about, and we stop writing them below. It may
+        # include a field of the user's function, such as a required field that is not set yet. That is harmless,
+        # because `ReportedFields.give_up` affects only the fields that the library adds.
         rejected = _rejected_fields(error)
         if change.old != change.new:
             self._write(change, None, ())
@@ -194,9 +195,10 @@ class StatusWriter:
                     raise
 
     def _withdraw_unrecognizable(self) -> None:
-        """Remove our Ready condition if the CRD lacks the field `reason`, so that the server has pruned our reason.
+        """Remove our Ready condition if the server has dropped its `reason`, because the CRD lacks that field.
 
-        We recognize our own Ready condition by its reason. Without the reason, we could never update it again.
+        The reason is how we tell our own Ready condition from one that the user's function has set. We would mistake a
+        condition without a reason for the function's condition, and would never update it.
         """
         stored = status_of(self.owner.obj)
         if (ready := status.ready_of(stored)) is not None and "reason" not in ready:
@@ -229,14 +231,15 @@ def _with_report(
     dated = partial(status.with_report, changed, stored, report, now=rfc3339(time.time()))
     if has_subresource:
         return dated(fields=fields, generation=seen.generation)
-    # Without the status subresource, every status write increments the generation. If our conditions had an
-    # observedGeneration, each status write by another client would make it outdated, and we would write again. Our
-    # write would in turn make that client's conditions outdated. So leave observedGeneration out of the conditions.
+    # Without the status subresource, every status write increments the generation. An observedGeneration inside the
+    # conditions could then cause an endless loop between two controllers. A write by one controller would make the
+    # conditions of the other outdated, so the other would write, and so on. So omit that field from the conditions.
     fields -= {status.CONDITION_GENERATION}
     # If the spec has changed during the reconcile, report the generation that the user's function has seen.
     if content_of(current) != content_of(seen):
         return dated(fields=fields, generation=seen.generation)
-    # If the status has to be written, the write itself increments the generation. So report the incremented generation.
+    # If the status differs from the stored status, we will write it, and that write will increment the generation. Set
+    # observedGeneration to the incremented value, so that it matches the generation after the write.
     desired = dated(fields=fields, generation=current.generation)
     return desired if desired == stored else dated(fields=fields, generation=current.generation + 1)
 

@@ -32,9 +32,9 @@ def has_status(kind: Kind) -> bool:
 class Subject:
     """A decoded copy of an object. The attribute `model` is an instance of `kind`, or a dict.
 
-    The object may itself be a child of another object, and then has our tracking labels and annotations. These labels
-    and annotations are removed from the copy, because reconcile functions often copy an object's labels to selectors
-    and pods.
+    If the object is itself a child of another object, it has the labels and annotations with which this library tracks
+    children. These are removed from the copy. Reconcile functions often reuse an object's labels in selectors and pods,
+    and the tracking labels must not end up there.
 
     :raises UndecodableObject: the object does not match the class `kind`
     """
@@ -56,11 +56,12 @@ class Subject:
     def sets_ready(self, *, or_keeps: bool) -> bool:
         """Return whether the user's function has set the Ready condition itself.
 
-        The function may set Ready to the value that Ready already had. With a `Status` model we can detect even such a
-        call, because `Status.set` creates a new condition object. With other models, such a call leaves no trace, so
-        `or_keeps` decides whether to judge by the condition's reason.
+        The function may set Ready to the value that Ready already had. If the status is a `Status` model, this is
+        detected, because `Status.set` creates a new condition object. With any other model, setting the same value
+        cannot be told apart from not setting Ready at all. The result then depends on `or_keeps`.
 
-        :param or_keeps: also return True for an unchanged Ready condition that the library did not write
+        :param or_keeps: count an unchanged Ready condition as set by the function, unless the condition's reason shows
+            that the library wrote it. This has no effect on a `Status` model
         """
         if isinstance(getattr(self.model, "status", None), Status):
             return (condition := _ready(self.model)) is not None and condition is not self._ready

@@ -14,15 +14,19 @@ class Verdicts:
 
     def __init__(self) -> None:
         self.selects: dict[str, Callable[[Object], bool]] = {}
-        """For each reconciler, a function that returns whether the reconciler's cache selects an object.
+        """For each reconciler, a function that returns whether an object matches the selectors of its cache.
 
-        If a reconciler no longer selects an object, what it last reported for that object is stale and is ignored.
+        An object can stop matching, for example when its labels change. The reconciler then no longer updates what it
+        has reported for the object's Ready condition, so that report is ignored.
         """
         self._lock = threading.Lock()
         self._verdicts: dict[str, dict[str, Verdict]] = {}  # by uid and reconciler
 
     def combine(self, obj: Object, reconciler: str, verdict: Verdict | None) -> Verdict | None:
-        """Record what one reconciler reports for Ready, and return the worst report of any reconciler on `obj`."""
+        """Store one reconciler's reason and message for the Ready condition of `obj`.
+
+        Several reconcilers may handle `obj`. Return the worst of the reasons that they have stored, with its message.
+        """
         if verdict is None:
             self.forget(obj.uid, reconciler)
         with self._lock:

@@ -27,8 +27,9 @@ def webhook_configurations(
     """Return the mutating and the validating webhook configuration. A configuration without webhooks is left out.
 
     If the webhooks are served behind a Service, the webhooks for built-in kinds skip kube-system and the namespace of
-    the Service. Without this exception, an unavailable webhook could block the creation of its own pods, or of the pods
-    that provide the pod network. To cover these namespaces anyway, list them in `namespaces`.
+    the Service. The API server rejects requests while it cannot reach their webhook. So a webhook that is down could
+    block the creation of the pods that it needs to recover: its own pods, and the pods that provide the pod network.
+    To use the webhooks in these namespaces anyway, list them in `namespaces`.
 
     :param webhooks: the result of `Manager.webhooks`
     :param name: the name of both configurations

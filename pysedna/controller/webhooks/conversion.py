@@ -140,7 +140,8 @@ def convert(obj: Json, api_version: str, conversions: Iterable[Conversion]) -> J
 def encode(model: object) -> Json:
     """Encode a model like `to_json`, but keep None in nullable fields.
 
-    If such a None were dropped, the field would be missing from the converted object, or would get its default value.
+    `to_json` omits fields that are None. The API server would fill in the default value of an omitted field, so an
+    explicit null would not survive the conversion.
     """
     cls: type = type(model)
     data = to_json(model)
@@ -193,9 +194,13 @@ def _call(function: Callable[[Any], Any], obj: Json, source: type, target: type)
 def _metadata(obj: Json, before: Json, after: Json, result: Json) -> Json:
     """Return the metadata of `obj`, with the conversion function's changes to labels and annotations.
 
-    The API server allows a conversion to change only the labels and annotations in the metadata. `before` and `after`
-    are the conversion function's argument before and after the call, and `result` is the function's return value.
-    `before` and `after` lack any metadata that the argument's class does not declare.
+    The API server allows a conversion to change only the labels and annotations in the metadata.
+
+    :param obj: the object that the API server sent. Labels and annotations that its model class drops are restored
+        from `obj`
+    :param before: the argument of the conversion function, as JSON, before the call
+    :param after: the same argument after the call, since the function may modify its argument
+    :param result: the return value of the conversion function
     """
     metadata = dict(obj.get("metadata", {}))
     for field in ("labels", "annotations"):

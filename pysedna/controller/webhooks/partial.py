@@ -1,8 +1,9 @@
 """Converts partial objects, which lack required fields and so cannot be passed to a conversion function. No I/O.
 
-The API server sends a partial object when a client switches to another API version in a server-side apply. The server
-has to find out which fields to delete. To do so, it removes the client's previously applied fields, and sends the rest
-of the object to the conversion webhook (see ``Updater.prune`` in structured-merge-diff).
+The API server sends a partial object in one situation: a client has applied an object with server-side apply, and now
+applies it in another API version. To find out which fields to delete, the server removes from the object all fields
+that the client applied earlier, even required ones. It sends the rest of the object to the conversion webhook (see
+``Updater.prune`` in structured-merge-diff).
 """
 
 from __future__ import annotations
@@ -18,8 +19,8 @@ _HEADER = ("apiVersion", "kind", "metadata")
 def convert_partial(obj: Json, source: Json, target: Json) -> Json | None:
     """Convert an object that lacks required fields, by keeping its metadata and the fields that both schemas have.
 
-    Returns None if the object has all required fields, or if the conversion would lose a value. Losing parts of the
-    status is accepted, because the controller restores them.
+    Returns None if the object has all required fields. Also returns None if a field outside the status has a value
+    that cannot be copied to the schema `target`. Status fields may be lost, because the controller writes them again.
     """
     if not _lacks_required(obj, source):
         return None

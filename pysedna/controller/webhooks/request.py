@@ -41,8 +41,8 @@ class AdmissionRequest(Generic[T]):
     old: T | None = field(default=None, repr=False)
     """The stored object during an UPDATE, otherwise None.
 
-    If the stored object does not match its model class, `old` is None as well. The update is then checked like a new
-    object, so that an update can still repair the stored object.
+    If the stored object cannot be decoded into its model class, `old` is None in an UPDATE too. The webhook function
+    then checks the updated object as if it were new. This allows a user to repair the stored object with an update.
     """
     namespace: str = ""
     """The namespace of the object; empty for a cluster-scoped kind."""

@@ -36,9 +36,9 @@ Int64: TypeAlias = Annotated[int, Meta(ge=0, extra_json_schema={"format": "int64
 ConditionStatus: TypeAlias = Literal["True", "False", "Unknown"]
 OpenObject: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=_OPEN)]
 
-# If a list is annotated with NOT_EMPTY, the API server rejects an empty list, but the Python decoder accepts it. An
-# object with an empty list may have been stored under a more lenient CRD, such as Sedna's own. The decoder must accept
-# such an object, so that the object's controller can report the problem in a condition.
+# The annotation NOT_EMPTY makes the API server reject an empty list. The Python decoder accepts an empty list on
+# purpose, because an object with such a list may have been stored under a more lenient CRD, such as Sedna's own. The
+# controller has to decode that object to be able to report the empty list in a condition.
 NOT_EMPTY = Meta(extra_json_schema={"minItems": 1})
 
 PodTemplate: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=pod_template.SCHEMA)]

@@ -42,7 +42,7 @@ class EdgeNode:
             yield
 
     def report_round(self, job: Key, number: int) -> None:
-        """Report that a training worker has reached round `number`. The report is sent once the node is connected."""
+        """Report that a worker has reached training round `number`. The report is sent once the node is connected."""
         info = {"currentRound": number}
         content = {"phase": "train", "status": "running", "output": {"models": None, "ownerInfo": info}}
         self._connected_controller().report(job, content)
@@ -52,7 +52,7 @@ class EdgeNode:
 
         It is safe to call this method more than once.
         """
-        with contextlib.suppress(LocalControllerCrashed):  # the step has already failed because of this crash
+        with contextlib.suppress(LocalControllerCrashed):  # a crash has already made a step of the demo fail
             self._running.close()
 
     def _connected_controller(self) -> LocalController:

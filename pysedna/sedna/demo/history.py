@@ -129,9 +129,9 @@ class History:
 def worker_place(pod: Object) -> Hashable | None:
     """Return a key that identifies the worker that a pod runs, or None if the pod is not a worker.
 
-    Two pods with the same key are duplicates of each other. The key consists of the job and the worker name. For the
-    pods of a Deployment, it also includes the revision. The pod's name would not reveal duplicates, because two pods
-    never have the same name.
+    The demo uses the key to detect two pods that run the same worker. Pod names cannot be used for this, because they
+    are always unique. The key consists of the job and the worker name. For the pods of a Deployment, it also includes
+    the Deployment's revision.
     """
     job = next((uid for kind in JOB_KINDS if (uid := pod.labels.get(f"{kind}.sedna.io/uid"))), None)
     if job is None:

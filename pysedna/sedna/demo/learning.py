@@ -94,8 +94,8 @@ def _apply(story: Story, file: Path, change: Callable[[dict[str, Any]], None] = 
 def _hold_back_last_trainer(manifest: dict[str, Any]) -> None:
     """Keep the last trainer from starting, by making it depend on a ConfigMap that does not exist yet.
 
-    Each training round waits for all trainers. So holding one trainer back keeps the training from ending before the
-    demo has deleted a different trainer and has seen the deleted trainer's replacement.
+    The demo deletes another trainer's pod and waits for its replacement, and the training must not finish before that.
+    The training needs all trainers to make progress, so it cannot finish while the last trainer has not started.
     """
     if manifest["kind"] == "FederatedLearningJob":
         pod = manifest["spec"]["trainingWorkers"][-1]["template"]["spec"]

@@ -44,8 +44,8 @@ class Replicas:
 
     def start(self) -> None:
         """Start all replicas, without waiting until they are ready."""
-        # Create a Lease without a holder, which can be acquired at once. Otherwise the first leader would have to wait
-        # for one lease duration.
+        # A replica that finds no Lease waits for one lease duration before it becomes the leader. To avoid this delay,
+        # create a Lease without a holder, which a replica can acquire at once.
         self._leases.create({"metadata": {"namespace": self._key.namespace, "name": self._key.name}})
         for name, server in self._servers.items():
             server.start(self._command(name))

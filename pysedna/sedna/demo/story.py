@@ -125,8 +125,8 @@ def trainer_is_deleted(story: Story) -> str:
     second = _wait_for_worker(story, "train-0", unlike=hit)
     _check_same_place(story, first, second)
 
-    # The trainer should be deleted twice within one second, so try up to three times. A busy machine might be too slow
-    # in every attempt. The step passes anyway, and its result shows the actual time between the two deletes.
+    # The two deletes should be less than one second apart. A busy machine can be too slow for that, so try up to three
+    # times. If all attempts are too slow, the step does not fail, but its result shows how far apart the deletes were.
     for _ in range(3):
         again, took = _delete_twice(story, first.name)
         hit |= again
@@ -239,8 +239,8 @@ def manager_dies(story: Story) -> str:
     began = story.recorder.seconds()
     story.managers.kill(leader)
     hit = _delete_pod(story, victim.name)
-    # Disconnect the edge node before it makes its report. Otherwise the node may send the report to the killed manager,
-    # because the node has not yet noticed that this manager is gone.
+    # The edge node may not have noticed yet that the manager was killed. Disconnect the node before it makes its
+    # report, so that the report is not sent over the dead connection and lost.
     with story.edge.offline():
         story.edge.report_round(_edge_key(story, "federatedlearningjob", JOB), 3)
     successor = story.managers.wait_for_other_holder(leader, story.timeout)
@@ -394,8 +394,8 @@ def _delete_twice(story: Story, name: str) -> tuple[set[str], float]:
     began = story.recorder.seconds()
     hit = _delete_pod(story, name)
     try:
-        # Wait only briefly for the replacement pod, so that both deletes happen within a second. If there is no
-        # replacement by then, the second delete goes to the old pod again.
+        # Wait only briefly for the replacement pod, so that both deletes happen within a second. If no replacement
+        # appears in time, both deletes hit the original pod.
         story.recorder.wait_for("a replacement", lambda seen: old is None or _replaced(seen, old), 0.7)
     except StepFailed:
         story.note("no replacement within 0.7 s: deleting the same pod again")

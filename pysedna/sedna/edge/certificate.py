@@ -57,8 +57,9 @@ class SharedCertificate:
             except ssl.SSLError as error:
                 expected = f"a certificate in {CERTIFICATE} and its private key in {KEY}"
                 raise OSError(f"Secret {self._key}: expected {expected}: {error}") from error
-        # Publish only the leaf certificate. The TLS proxy on each node (`Tunnel`) does not check host names. If the
-        # proxy trusted the issuer, it would accept every certificate from that issuer.
+        # The Secret may hold a certificate chain. Publish only the server's own certificate, not its issuer's. The TLS
+        # proxy on each node (`Tunnel`) trusts what is published and does not check host names. If the proxy trusted the
+        # issuer, any server with a certificate from that issuer could pose as the manager.
         public = {CERTIFICATE: x509.load_pem_x509_certificate(chain).public_bytes(Encoding.PEM).decode()}
         try:
             self._maps.patch(self._key, {"data": public})

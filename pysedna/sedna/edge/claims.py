@@ -50,14 +50,14 @@ class EdgeSink(Protocol):
         Returns None if the node is not connected, or has not received the content yet.
 
         :param node: the name of the Node.
-        :param key: the key of any object in a claim. It can be the job itself, or a Model that the job uses.
+        :param key: the key of an object that was passed to `claim`, such as a job or a Model that the job uses.
         """
 
     def withheld(self, owner: Key) -> str | None:
         """Return why the objects of a job or Dataset cannot be sent to a node, or None if they can. Thread-safe.
 
-        Each node has a ledger, which is a ConfigMap that records the objects sent to the node. Objects are held back
-        when the ledger is full or cannot be written. They remain desired, and are sent once the problem is resolved.
+        An object is sent to a node only after it has been added to a ConfigMap that lists the node's objects. So the
+        object cannot be sent while that ConfigMap is full or cannot be written. It is sent once the problem is solved.
 
         :param owner: the job or Dataset.
         """
@@ -98,7 +98,7 @@ class Claims(EdgeSink):
         # For each (node, object key), the jobs or Datasets that need the object, and the content that each one needs.
         self._claims: dict[tuple[str, Key], dict[Key, EdgeObject]] = {}
         self._claimed: dict[Key, set[tuple[str, Key]]] = {}
-        self._claimants: set[Key] | None = set()  # the owners that have called `claim`; None after `restore`
+        self._claimants: set[Key] | None = set()  # jobs and Datasets for which `claim` was called; None after `restore`
         self._awaited: set[Key] = set()
         self._leftovers: dict[Key, set[str]] = {}
 
@@ -128,9 +128,10 @@ class Claims(EdgeSink):
         """Load the previous leader's record of what it sent to the nodes. Call this before the first node connects.
 
         :param ledger: for each node, the objects that may exist on the node, each with its `EdgeObject.identity`.
-        :param existing: the objects in `ledger` that still exist in the cluster. A job or Dataset in `existing` stays
-            on its nodes at least until its controller has called `claim` for it. Several jobs can share a Model, so a
-            Model stays at least until `claim` has been called for all jobs and Datasets in `existing`.
+        :param existing: the objects in `ledger` that still exist in the cluster. The controllers might not have called
+            `claim` for these objects yet, so the objects are not deleted from the nodes right away. A job or Dataset is
+            kept at least until `claim` has been called for it. Any job might need a Model, so a Model is kept at least
+            until `claim` has been called for all jobs and Datasets in `existing`.
         """
         with self._lock:
             present, claimants = set(existing), self._claimants or set()
@@ -158,8 +159,9 @@ class Claims(EdgeSink):
 
         :param node: the name of the Node.
         :param now: the current `time.monotonic()`.
-        :param checked: the `time.monotonic()` at which the node was authenticated (see `on_checked`). With the default
-            of infinity, new storage credentials are sent without waiting for the node to be authenticated again.
+        :param checked: the `time.monotonic()` at which the node was authenticated. Storage credentials that change
+            after this time are not sent until the node passes another authentication check (see `on_checked`). With
+            the default of infinity, storage credentials never wait for a check.
         """
         with self._lock:
             self._node(node).connect(now)
@@ -168,7 +170,8 @@ class Claims(EdgeSink):
     def on_checked(self, node: str, at: float) -> None:
         """Record that a connected node was authenticated.
 
-        The node may then receive the storage credentials that were passed to the method `claim` up to the time `at`.
+        A node gets storage credentials only if it was authenticated after they last changed. So this call allows
+        sending all storage credentials that were passed to the method `claim` up to the time `at`.
 
         :param node: the name of the Node.
         :param at: the `time.monotonic()` at which the node was known to be authentic.
@@ -178,9 +181,10 @@ class Claims(EdgeSink):
         self.wake(node)
 
     def unchecked_since(self, node: str) -> float | None:
-        """Return the time at which new storage credentials began to wait for the node's next authentication check.
+        """Return since when changed storage credentials have been waiting to be sent to a node.
 
-        The result is a value of `time.monotonic()`, or None if no credentials are waiting. See `on_checked`.
+        Such credentials are sent only after the node has passed another authentication check (see `on_checked`). The
+        result is a value of `time.monotonic()`, or None if no credentials are waiting.
 
         :param node: the name of the Node.
         """
@@ -197,7 +201,7 @@ class Claims(EdgeSink):
             self._drop_if_empty(node)
 
     def acknowledge(self, node: str, now: float) -> None:
-        """Record that a node has read the frame that was sent last.
+        """Record that a node has read the WebSocket message that was sent to it last.
 
         :param node: the name of the Node.
         :param now: the current `time.monotonic()`.
@@ -219,12 +223,12 @@ class Claims(EdgeSink):
     def on_save_failed(self, node: str, record: Record, reason: str, retry: float) -> None:
         """Note that the list of a node's objects (`record`) could not be written to the node's ledger ConfigMap.
 
-        Objects that the ledger already lists are still sent to the node.
+        Objects that the ConfigMap already lists can be sent despite the failure. New objects have to wait.
 
         :param node: the name of the Node.
         :param record: the list of objects in the `Save` instruction that the method `next` returned.
         :param reason: the error message. The method `withheld` includes it when it explains why an object is not sent.
-        :param retry: the `time.monotonic()` at which to try writing the same record again. Pass infinity to retry only
+        :param retry: the `time.monotonic()` at which to try writing the same list again. Pass infinity to retry only
             when the node reconnects.
         """
         with self._lock:
@@ -293,10 +297,11 @@ class Claims(EdgeSink):
         return True
 
     def _note(self, owner: Key) -> set[str]:
-        """Note that `owner` has called `claim`, and return the nodes on which objects can now be deleted.
+        """Note that `claim` was called for the job or Dataset `owner`. Return the nodes that may have work as a result.
 
-        An object that the previous leader sent to a node is protected from deletion until its owners (the jobs or
-        Datasets that may need the object) have called `claim`.
+        A new leader does not know at first whether the objects that the previous leader sent are still needed. So it
+        keeps each such object on its node until `claim` has been called for all jobs and Datasets that might need the
+        object. The result names the nodes on which this call has ended the wait for an object.
         """
         if self._claimants is not None:
             self._claimants.add(owner)

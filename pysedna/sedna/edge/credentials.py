@@ -44,9 +44,11 @@ def claim_with_credentials(
 
     `wanted` is a function that returns the needed objects.
 
-    The storage credentials may be missing or invalid, or it may be impossible to send them securely. In these cases,
-    withdraw all objects that `obj` needed, record an event, and return the event's message. Otherwise return the result
-    of `EdgeSink.withheld`. If the manager is not allowed to read Secrets, record an event and raise ForbiddenError.
+    If the storage credentials are missing or invalid, or cannot be sent securely, tell `sink` that `obj` needs no
+    objects on any node. In that case, record an event and return the event's message. If the credentials are usable,
+    return the result of `EdgeSink.withheld`, which is None unless an object cannot be sent for another reason.
+
+    If the manager is not allowed to read Secrets, record an event and raise ForbiddenError.
     """
     owner = Key.of(obj)
     try:

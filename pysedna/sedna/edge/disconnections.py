@@ -3,8 +3,8 @@
 Only the leader knows which nodes are connected. The status field makes that information visible to every user who is
 allowed to read the job or Dataset.
 
-A node's ledger is the ConfigMap that records which objects were sent to the node. While the ledger is full or cannot be
-written, objects are held back from the node. This module also records an event for each such object.
+This module also records an event for each object that cannot be sent to a node because of the node's ledger. The ledger
+is a ConfigMap that must list an object before the object is sent, and it may be full or impossible to write.
 """
 
 from __future__ import annotations

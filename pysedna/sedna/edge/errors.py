@@ -4,7 +4,7 @@ EdgeError
 ├── InsecureConnection  credentials would have been sent without encryption, or to unauthenticated clients
 ├── InvalidCredential   a Secret lacks a setting that local controllers need to access S3 storage
 ├── ListenError         the server cannot listen on its address
-├── BadFrame            a peer sent something that is not a frame of the protocol
+├── BadFrame            a peer sent a message that does not follow the local controllers' protocol
 ├── BadReport           a report is malformed, or contains a path or URL that its job does not allow
 ├── Rejected            a client sent the name of a node, but could not prove that it is that node
 ├── CannotCheck         the authentication of a client could not be completed
@@ -37,7 +37,7 @@ class ListenError(EdgeError):
 
 
 class BadFrame(EdgeError):
-    """A peer sent something that is not a frame of the protocol."""
+    """A peer sent a message that does not follow the protocol of Sedna's local controllers."""
 
 
 class BadReport(EdgeError):

@@ -1,6 +1,6 @@
-"""The wire format of Sedna's local controllers: one JSON text per WebSocket frame.
+"""The wire format of Sedna's local controllers. Each WebSocket message (a "frame") is one JSON text.
 
-A frame has a header and a content. The header identifies an object and an operation. The content is base64-encoded
+A message has a header and a content. The header identifies an object and an operation. The content is base64-encoded
 JSON, and holds either the object or a report about the object.
 
 A worker whose node has no local controller posts its reports directly to the manager, at
@@ -23,7 +23,7 @@ Operation: TypeAlias = Literal["insert", "delete"]
 """The operations that the manager sends. Local controllers have no `update` operation, so a change is an `insert`."""
 
 MAX_FRAME = 4 * 1024 * 1024
-"""The size of the largest frame that is accepted, in bytes. A typical report has a few hundred bytes."""
+"""The size of the largest WebSocket message that is accepted, in bytes. A typical report has a few hundred bytes."""
 _MAX_DECODED = 16 << 20
 WORKER_REPORT_PATH = re.compile(r"/sedna/workers/[^/]+/info")
 _UNNAMED_KIND = "default"
@@ -43,7 +43,7 @@ class Report:
 
 
 def encode(operation: Operation, key: Key, content: bytes) -> str:
-    """Return a frame for a local controller. `content` is JSON."""
+    """Return the WebSocket message that tells a local controller to insert or delete an object. `content` is JSON."""
     header = {
         "namespace": key.namespace,
         "resourceKind": key.kind,
@@ -54,10 +54,10 @@ def encode(operation: Operation, key: Key, content: bytes) -> str:
 
 
 def decode(frame: str | bytes) -> Report | None:
-    """Return the report in a frame from a local controller.
+    """Return the report in a WebSocket message from a local controller.
 
     Returns None if the report is empty. Also returns None for the greeting that a local controller sends when it
-    connects, which consists only of a header. Raises BadFrame if the frame is malformed.
+    connects, which consists only of a header. Raises BadFrame if the message is malformed.
     """
     message = _parse_object(frame, "the frame")
     if "header" not in message and "resourceKind" in message:
@@ -98,8 +98,10 @@ def _parse_object(text: str | bytes, what: str) -> dict[str, Any]:
 def worker_report(body: bytes) -> Report:
     """Convert a worker's HTTP report into the report that a local controller would send about the worker's job.
 
-    A federated learning worker that uses Sedna's library reports "default" as the kind of its job. In that case, the
-    job is derived from the worker's name instead. Raises BadFrame if the report is malformed.
+    A report normally names the kind and the name of its job. But a federated learning worker that uses Sedna's library
+    sends "default" as the kind. For such a report, the job's name is extracted from the worker's name.
+
+    Raises BadFrame if the report is malformed.
     """
     message = _parse_object(body, "the report")
     kind, name = message.get("ownerKind"), message.get("ownerName")

@@ -1,9 +1,9 @@
 """`Gate`: authenticates clients when they connect and again while they are connected, subject to rate limits.
 
-Checking a service account token takes a request to the API server, and any client can trigger such a check. Checks of
-unknown tokens are therefore rate-limited, and only failed checks count against these limits. A token that has been
-accepted before is exempt from these limits. So a node with such a token can reconnect during a flood of wrong tokens,
-even if the flood comes from the node's own address.
+Checking a service account token takes a request to the API server, and any client can trigger such a check. So the
+number of failed checks is rate-limited, both per client address and in total. While a limit is exceeded, clients are
+turned away without a check. The exception is a client whose token has passed a check before. So a legitimate node can
+reconnect during a flood of wrong tokens, even if the flood comes from the node's own address.
 """
 
 from __future__ import annotations
@@ -53,8 +53,8 @@ class Gate:
                 raise RateLimited("too many tokens were rejected")
             try:
                 checked = await self._check(credentials)
-            # A cancelled check also counts toward the limits on failed checks. Even if the client hangs up during the
-            # check, the API server has already received a request to review the client's token.
+            # Count every check that does not succeed as a failure, including a check that is cancelled because the
+            # client hangs up. A cancelled check has cost the API server a TokenReview request too.
             except BaseException:
                 if self._reviews and not is_known:
                     self._failures_by_address.spend(address, now)
@@ -68,7 +68,8 @@ class Gate:
     async def recheck(self, credentials: Credentials) -> float:
         """Authenticate a connected client again.
 
-        New clients use a separate semaphore, so a flood of new clients cannot delay this check.
+        Connected clients and connecting clients have separate limits on concurrent checks. So a flood of connection
+        attempts cannot delay this check.
         """
         async with self._rechecks:
             return await self._check(credentials)
@@ -79,8 +80,9 @@ class Gate:
             await asyncio.to_thread(self._identity.check, credentials)
         except Rejected:
             if self._passed.get(credentials.node) == _hash(credentials):
-                # Forget that this token was accepted earlier. Otherwise a client with the revoked token could use up
-                # the node's limit on connection attempts.
+                # The token was accepted earlier, but has been revoked, so forget it. Each connection attempt with a
+                # remembered token counts against the node's rate limit, even if the attempt fails. Someone with the
+                # revoked token could exhaust that limit and so lock out the real node.
                 del self._passed[credentials.node]
             raise
         return started - self.lag

@@ -126,7 +126,7 @@ class ClientCertificates:
         """Return the TLS context for a new connection."""
         try:
             return self._file.current()
-        except CannotCheck:  # let the handshake proceed; `check` raises this error again afterwards
+        except CannotCheck:  # the CA file is unusable; let the handshake proceed, and leave the error to `check`
             return self._file.last_valid
 
     def check(self, credentials: Credentials) -> None:

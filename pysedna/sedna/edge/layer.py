@@ -121,9 +121,9 @@ class EdgeLayer:
         self._wait_for_controllers(stop)
         while not stop.is_set():
             try:
-                # First read the ledger, which records the objects that were sent to each node. Then list which of those
-                # objects still exist in the cluster. An object that is created after the list request still reaches its
-                # node, because the object's controller declares the object as desired.
+                # Read which objects the previous leader sent to the nodes, then list which of them still exist in the
+                # cluster. The list misses an object that is created a moment later. That does no harm, because the new
+                # object is reconciled, and its controller then has it sent to its node.
                 ledger = self._ledger.load()
                 existing = self._existing(ledger)
                 if self._certificate is not None:
@@ -141,8 +141,8 @@ class EdgeLayer:
     def _wait_for_controllers(self, stop: threading.Event) -> None:
         """Wait until the controllers of `KINDS` are ready, except for controllers whose CRD is not installed.
 
-        It is safe to start the server late, because a node queues its reports until it can connect. Starting too early
-        could lose reports, because a node never sends a report twice.
+        The edge server must not start before that. A node never sends a report twice, so a report is lost if it arrives
+        before the manager can handle it. Waiting loses nothing, because a node queues its reports until it can connect.
         """
         for controller in self._controllers():
             if controller.kind[1] in KINDS:
@@ -159,7 +159,7 @@ class EdgeLayer:
         jobs: set[Key] = set()
         for kind in ("IncrementalLearningJob", "LifelongLearningJob"):
             for namespace in self._namespaces or [""]:
-                with suppress(InformersError):  # at worst, a job's results are dropped and the job repeats the round
+                with suppress(InformersError):  # without the wait, a job may lose results and have to train again
                     found = self._client.resource(API_VERSION, kind).iterate(namespace=namespace or None)
                     jobs |= {Key.of(job) for job in found if job.get("status")}
         for _ in range(round(FIRST_CLAIMS / _POLL)):

@@ -1,30 +1,32 @@
 """Builds the `EdgeObject` that local controllers get for an incremental or lifelong learning job. Does no I/O.
 
-A local controller reads the job's last condition and the results of earlier stages. It tracks which samples are new
-only in memory, and forgets that on a restart. So the manager also sends the round number and the number of samples used
-so far. Sometimes the manager first sends a *replay*: an earlier state of the job, which makes the local controller
-collect the same samples again (see `EdgeObject`).
+A learning job repeats a cycle of training, evaluation and deployment, which is called a *round*. A local controller
+reads the job's last condition and the results of earlier stages. It tracks which samples are new only in memory, and
+forgets that on a restart. So the manager also sends the round number and the number of samples used so far. Sometimes
+the manager first sends a *replay*: an earlier state of the job, which makes the local controller collect the same
+samples again (see `EdgeObject`).
 
 Before each training except the first, a local controller looks in the job's conditions for a trained model that has the
-format of the initial Model. The local controller panics if there is no such model. It counts the trainings itself, even
-while the manager is unreachable, so the manager cannot know when the lookup happens. The manager therefore always
-includes a trained model in the conditions. If nothing has been trained yet, the manager uses the initial model.
+format of the initial Model. The local controller panics if there is no such model. The manager cannot tell which
+training the local controller considers the first, because the local controller can start trainings while the manager is
+unreachable. The manager therefore always includes a trained model in the conditions. If nothing has been trained yet,
+the manager presents the initial model as the trained model.
 
 A local controller reads many parts of a job only once. A change to such a part takes effect only when the job is
 deleted from the node and sent again:
 
 - After a change to the triggers, to `outputDir`, or to the URL, format or devices of a Model, the round starts over.
-  This gives the job a new `EdgeObject.identity`.
+  The job gets a new `EdgeObject.identity`, which makes the manager delete the job from the node and send it again.
 - The local controller reads the round number and the number of used samples again whenever the job is deleted and sent
   again. The manager does this when the job's `EdgeObject.identity` changes. It also does this when the local controller
   might have lost in-memory state that the job requires (`EdgeObject.needs`).
-- A change to the address or credentials of the storage changes their hash, `EdgeObject.keys`. The job is then sent
-  again before the local controller's next step.
+- If the address or the credentials of the storage change, so does their hash, `EdgeObject.keys`. The manager then
+  deletes the job from the node and sends it again before the local controller's next step.
 - The local controller keeps a pointer to the job's Dataset (`EdgeObject.dataset`). If that Dataset is deleted from the
   node, the pointer is stale, so the job is sent again.
 
-After a reconnect, the manager does not know what the local controller has read. So the job is sent again before the
-local controller's next step.
+A node that reconnects may have restarted, so the manager no longer knows which version of these parts the local
+controller uses. In this case too, the job is deleted and sent again before the local controller's next step.
 """
 
 from __future__ import annotations
@@ -69,7 +71,7 @@ _NEEDS = {
     (TRAIN, WAITING): Memory.COMPLETE,
     (EVAL, WAITING): Memory.REPLAYED,
     (DEPLOY, WAITING): Memory.REPLAYED,
-    (DEPLOY, RUNNING): Memory.REPLAYED,  # a hot update
+    (DEPLOY, RUNNING): Memory.REPLAYED,  # a new model is being handed to the running inference worker
 }
 _NEVER = {"condition": {"operator": ">", "threshold": 1e18, "metric": "num_of_samples"}}
 _IDLE = {"type": COMPLETED, "status": "True", "stage": DEPLOY}
@@ -104,18 +106,20 @@ def edge_learning_job(
             SAMPLES: str(samples),
         }
         status = {"conditions": [_with_all_fields(condition) for condition in shown]}
-        # JobConfig holds the local controller's internal state. It stays nil if the job cannot be set up, for example
-        # on a read-only disk, and the local controller then panics when the job is deleted. To prevent the panic, send
-        # an empty JobConfig. Go's JSON decoder then allocates a missing struct, and leaves an existing struct as it is.
+        # JobConfig is the Go struct in which the local controller keeps its internal state for the job. The struct is
+        # nil if the job could not be set up, for example on a read-only disk. Deleting such a job makes the local
+        # controller panic. So send an empty JobConfig: Go's JSON decoder allocates the struct if it is nil, and leaves
+        # an existing struct unchanged.
         return content_of(job, spec, annotations, status=status, JobConfig={})
 
     spec = _spec(job)
     fallback = [] if initial is None else [model_reference(json.loads(initial.content)["spec"])]
     starting_point = _result(TRAIN, [*base_models(conditions), *fallback])
-    # After a hot update (a model change in a running inference worker), a local controller performs no further hot
-    # update until it has handled the state Train/Waiting. A local controller that only relays reports cannot handle
-    # that state, because it does not have the Dataset. To reset such a local controller, give the job a new identity in
-    # each round, so that the job is deleted from the node and sent again (kubeedge/sedna#381).
+    # A hot update hands a new model to a running inference worker. After one hot update, a local controller does no
+    # further hot update until it has handled the job's state Train/Waiting. But only the local controller on the
+    # Dataset's node can handle that state (kubeedge/sedna#381). For all other nodes, put the number of the training
+    # round into the job's `EdgeObject.identity`. The job is then deleted from these nodes and sent again in each round,
+    # which allows the next hot update.
     epoch = [] if decides else [str(base.get("round", 0))]
     replay = None
     if decides and current == (EVAL, WAITING):
@@ -123,10 +127,10 @@ def edge_learning_job(
         waiting = {"type": WAITING, "status": "True", "stage": TRAIN}
         replay = content([starting_point, waiting], never_triggered, base.get("samples", 0))
     is_new = current == (TRAIN, WAITING) and not base.get("round") and not base.get("start")
-    # When a job is deleted from a node, the local controller also deletes the directory that is used for hot updates.
-    # It takes the path from the version of the job that it received last. That version might have come from upstream
-    # Sedna's manager, which always sends the real path. So before a job with hot updates is deleted, the manager always
-    # sends a version of the job that has a dummy path (`before_delete`).
+    # With hot updates, the inference worker watches a directory for new models. When a job is deleted from a node, the
+    # local controller removes the directory that is named in the last version of the job that it received. To save the
+    # directory, the manager sends a version with a dummy path (`before_delete`) just before the delete. It does so even
+    # if it has never sent the real path itself, because upstream Sedna's manager may have sent the real path earlier.
     is_hot = spec["deploySpec"].get("model", {}).get("hotUpdateEnabled")
     return EdgeObject(
         Key.of(job),
@@ -145,15 +149,18 @@ def edge_learning_job(
 def needed_memory(content: Mapping[str, Any]) -> Memory:
     """Return the in-memory state that a local controller must have for this report to be accepted.
 
-    While a local controller is disconnected, it may start several trainings, each with a part of the new samples.
-    Accepting one of the resulting Train/Ready reports would lose the samples of the other trainings, so all these
-    reports are ignored. Instead, a waiting job is sent again after each reconnect, and the local controller then starts
-    one training with all samples.
+    Some reports are ignored if the node has reconnected since it got the job. The manager then sends the job again, and
+    the local controller makes a new report. This applies to two reports:
 
-    After a reconnect, the local controller must also decide again whether to deploy the new model, because its earlier
-    report cannot be trusted. If the local controller got the job from upstream Sedna's manager, it copies the model to
-    a path inside its own container and still reports success. A report of a hot update is accepted despite a reconnect.
-    Such a report says that a running inference worker has loaded a new model, and is recognized by its `output` field.
+    - The report that starts a training (Train/Ready). While a local controller is disconnected, it may start several
+      trainings, each with a part of the new samples. Accepting one of these reports would lose the samples of the other
+      trainings. When the job is sent again, the local controller starts one training with all samples.
+    - The report with the decision to deploy the new model. The local controller might have got the job from upstream
+      Sedna's manager. In that case, it copies the model to a path inside its own container, where no worker can read
+      the model, but reports success.
+
+    A report that a running inference worker has loaded a new model (a hot update) is accepted despite a reconnect. Such
+    a report is recognized by its `output` field.
     """
     if content.get("phase") == DEPLOY and content.get("output") is None:
         return Memory.REPLAYED
@@ -183,7 +190,7 @@ def _result(stage: str, models: Sequence[Mapping[str, Any]]) -> Condition:
 
 
 def _progress(conditions: Sequence[Condition], base: Mapping[str, Any]) -> tuple[int, int]:
-    """Return the round number and the number of samples that have been used so far."""
+    """Return the number of the job's training round, and the number of samples that have been used so far."""
     rounds, samples = base.get("round", 0), base.get("samples", 0)
     if state(conditions) == (TRAIN, WAITING):
         return rounds, samples
@@ -234,8 +241,8 @@ def _with_scores(models: Sequence[Mapping[str, Any]], job: Object) -> list[dict[
 def _with_all_fields(condition: Condition) -> dict[str, Any]:
     """Return a condition with every field set, because local controllers keep the old value of a missing field.
 
-    The reason and its message, which say what the job is waiting for, are cleared. Local controllers do not need them,
-    and each change to them would cause another frame to be sent.
+    The reason and its message, which say what the job is waiting for, are cleared. Local controllers do not need them.
+    If they were included, the job would have to be sent to the node again whenever they change.
     """
     if condition.get("reason"):
         condition = {**condition, "reason": "", "message": ""}

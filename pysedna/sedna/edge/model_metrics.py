@@ -2,9 +2,9 @@
 
 A deploy trigger is the condition under which a job deploys a newly trained model. To evaluate the trigger, a local
 controller compares one element of one metric. The local controller accepts only lists of numbers as metrics, and
-crashes if the deployed model's list is shorter than the new model's list. So the manager sends a list that contains
-only the number to compare. If the trigger has an index, as in `precision[1]`, that number is the element at the index.
-Otherwise it is the mean of the list, which has one element per class.
+crashes if the deployed model's list is shorter than the new model's list. So the manager reduces the list that a worker
+has reported (one number per class) to a list with a single number. If the trigger has an index, as in `precision[1]`,
+the manager takes the element at that index. If the trigger has no index, the manager takes the mean of the elements.
 """
 
 from __future__ import annotations

@@ -1,26 +1,29 @@
 """`EdgeNode`: tracks the desired and the delivered objects of a node, and decides what to send next. Does no I/O.
 
-The protocol has no acknowledgements, but a local controller answers a WebSocket ping only after it has read all earlier
-frames. So frames are sent one at a time, each followed by a ping. The pong shows only that the frame was read, not that
-it was handled. A local controller handles frames concurrently, and crashes if it gets many at once. The manager
-therefore uses the following delays, in seconds:
+The manager sends a local controller WebSocket messages, each of which inserts or deletes one object. The protocol has
+no acknowledgements, but a local controller answers a WebSocket ping only after it has read all earlier messages. So
+messages are sent one at a time, each followed by a ping. The pong shows only that the message was read, not that it was
+handled. A local controller handles messages concurrently, and crashes if it gets many at once. The manager therefore
+uses the following delays, in seconds:
 
-- GAP is the pause after each frame.
-- SETTLE is the pause between two frames about the same object. Without this pause, the local controller might handle
-  the second frame before the first.
-- REPEAT is the time after which the last frame about an object is sent once more, in case the local controller was
+- GAP is the pause after each message.
+- SETTLE is the pause between two messages about the same object. Without this pause, the local controller might handle
+  the second message before the first.
+- REPEAT is the time after which the last message about an object is sent once more, in case the local controller was
   restarted before it had written the change to disk. An insert is not repeated if the node has reported on the object
-  in the meantime. A delete counts as done only after it was repeated. This is because the manager then forgets the
-  object, and could not send the delete again if the delete had been lost.
+  in the meantime. A delete is always repeated before the manager forgets the object, because a lost delete cannot be
+  made up for after that.
 - REPLAY is the pause after a replay, which is an earlier state of a job that makes the local controller collect its
   samples again (see `EdgeObject`).
 
 When a node reconnects, its local controller may have restarted and lost its state, so all objects are sent again.
 
-The *ledger* is a ConfigMap that records which objects may exist on the node. Before an object is sent for the first
-time, it must be recorded in the ledger (see `Save`). Otherwise the object would be left behind on the node if its job
-was deleted during a change of leaders. An object is held back while its namespace has no room in the ledger (see
-`Shares`). The namespaces take turns in sending frames, so that a namespace with many changes does not delay the others.
+The *ledger* is a ConfigMap that records which objects may exist on the node. A new leader reads the ledger to find the
+objects whose job was deleted during the change of leaders, and deletes them from the node. So an object must be in the
+ledger before it is sent for the first time (see `Save`). Each namespace may use only a part of the ledger (see
+`Shares`), and an object is not sent while its namespace has no room left.
+
+The namespaces take turns in sending messages, so that a namespace with many changes does not delay the others.
 
 New storage credentials are sent only after the node has been authenticated again. The credentials may have been rotated
 because they were stolen, and a node whose access was revoked must not receive the replacements.
@@ -48,7 +51,7 @@ Record: TypeAlias = dict[Key, str]
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """An instruction to send a frame, followed by a ping. Call `acknowledge` when the pong has arrived."""
+    """An instruction to send a WebSocket message, followed by a ping. Call `acknowledge` when the pong has arrived."""
 
     operation: Operation
     key: Key
@@ -81,7 +84,7 @@ class _Delivery:
 
     :param content: the JSON that was sent last, or None if nothing was sent on this connection.
     :param since: the time at which the local controller acknowledged `content`.
-    :param repeat: the time at which the last frame should be sent once more.
+    :param repeat: the time at which to resend the last message about the object, in case that message was lost.
     :param keys: the hash of the storage credentials (`EdgeObject.keys`) with which the object was created on the node.
         The hash is None if the object might have been created during an earlier connection.
     """
@@ -101,11 +104,12 @@ _RANKS = {"dataset": 0, "model": 1}
 
 @dataclass(frozen=True, slots=True)
 class _Task:
-    """A frame that should be sent at the time `due`.
+    """A message that should be sent to the local controller at the time `due`.
 
-    :param repeats: whether the same frame was sent before.
-    :param removes: whether the frame is part of deleting an object. That is true for the delete frame itself. It is
-        also true for the insert frame that sends a harmless state (`EdgeObject.before_delete`) just before the delete.
+    :param repeats: whether the same message was sent before.
+    :param removes: whether the message is part of deleting an object. That is true for the delete message itself. It is
+        also true for the insert that precedes some deletes, and keeps the local controller from removing a directory
+        along with the object (see `EdgeObject.before_delete`).
     """
 
     due: float
@@ -115,7 +119,7 @@ class _Task:
 
     @property
     def order(self) -> tuple[bool, bool, int, Key]:
-        """The sort key: deletes come first, then inserts of Datasets, Models and jobs, and repeated frames last.
+        """The sort key: deletes come first, then inserts of Datasets, Models and jobs, and repeated messages last.
 
         Objects are deleted in the reverse order (jobs, Models, Datasets), so that a job is never left without its
         Dataset.
@@ -140,7 +144,7 @@ class EdgeNode:
         self.connected = False
         self._desired: dict[Key, EdgeObject] = {}
         self._deliveries: dict[Key, _Delivery] = {}
-        self._open: set[Key] = set()  # the objects for which a frame might have to be sent, now or later
+        self._open: set[Key] = set()  # the objects about which a message might have to be sent, now or later
         self._undecided: set[Key] = set()
         self._in_flight: _Task | None = None
         self._quiet_until = 0.0
@@ -149,7 +153,7 @@ class EdgeNode:
         self._failure: _Failure | None = None
         self._shares = Shares()
         self._claimed_with: dict[Key, frozenset[Key]] = {}
-        self._served: dict[str, float] = {}  # when the last frame for each namespace was sent
+        self._served: dict[str, float] = {}  # for each namespace, when one of its objects was last sent or deleted
         self._keys_since: dict[Key, float] = {}  # when the storage credentials of each desired object last changed
         self._checked = math.inf
 
@@ -166,7 +170,7 @@ class EdgeNode:
             self._shares.request(key)
 
     def release(self, key: Key) -> None:
-        """Stop protecting an object that the previous leader sent. If the object is not desired, it will be deleted."""
+        """Allow deleting an object that the previous leader sent to the node. It is deleted unless it is desired."""
         self._undecided.discard(key)
         self._open.add(key)
 
@@ -194,9 +198,9 @@ class EdgeNode:
         self._open.add(key)
 
     def withheld(self, key: Key) -> str | None:
-        """Return why a desired object is held back, or None if it is not.
+        """Return why a desired object cannot be sent to the node, or None if it can.
 
-        An object is held back if it cannot be recorded in the ledger, the ConfigMap that lists the node's objects.
+        An object cannot be sent until it has been added to the ledger, the ConfigMap that lists the node's objects.
         """
         if self._shares.is_waiting(key):
             return (
@@ -211,9 +215,9 @@ class EdgeNode:
         self._checked = at
 
     def unchecked_since(self) -> float | None:
-        """Return the time at which new storage credentials began to wait for the node's next authentication check.
+        """Return since when changed storage credentials have been waiting to be sent, or None if none are waiting.
 
-        Returns None if no credentials are held back.
+        Changed storage credentials are sent only after the node has passed another authentication check.
         """
         return min((since for since in self._keys_since.values() if since > self._checked), default=None)
 
@@ -252,9 +256,11 @@ class EdgeNode:
     def connect(self, now: float) -> None:
         """Record a new connection, and schedule all objects to be sent again.
 
-        The local controller might have lost its state. It might also have received a frame just before it reconnected,
-        and could handle two frames about one object in the wrong order if they arrive close together. So objects that
-        were sent earlier are sent again only after a pause of SETTLE seconds.
+        All objects are sent again because the local controller might have restarted and lost its state.
+
+        Objects that were sent before wait for SETTLE seconds first. The local controller might have received a message
+        about such an object just before it reconnected. If a second message about the object followed at once, the
+        local controller could handle the two messages in the wrong order.
         """
         self.connected, self._in_flight, self._quiet_until = True, None, now + GAP
         self._deliveries = {
@@ -265,7 +271,7 @@ class EdgeNode:
             self._failure = replace(self._failure, retry=now)
 
     def disconnect(self) -> None:
-        """Record that the connection has ended. It is unknown whether an unacknowledged frame has arrived."""
+        """Record that the connection has ended. A message that was not acknowledged may or may not have arrived."""
         self.connected, self._in_flight = False, None
 
     def next(self, now: float) -> Send | Save | Wait:
@@ -296,7 +302,7 @@ class EdgeNode:
         return task.send
 
     def acknowledge(self, now: float) -> None:
-        """Record that the local controller has read the frame that was sent last."""
+        """Record that the local controller has read the message that was sent last."""
         if self._in_flight is None:
             return
         task, self._in_flight = self._in_flight, None
@@ -319,7 +325,8 @@ class EdgeNode:
     def on_report(self, key: Key) -> None:
         """Record that the node has reported on an object.
 
-        The report shows that the node has handled the object's last insert frame, so that frame is not sent again.
+        An insert message is normally sent a second time, in case the first one was lost. The report shows that the node
+        has handled the object's last insert, so the repetition is cancelled.
         """
         delivery = self._deliveries.get(key)
         if delivery is not None and not delivery.deleted:
@@ -332,7 +339,7 @@ class EdgeNode:
     def on_save_failed(self, record: Record, reason: str, retry: float) -> None:
         """Note that writing the list of the node's objects (`record`) to the node's ledger ConfigMap failed.
 
-        The API server might have applied the write despite the error. The same record is not written again before the
+        The API server might have applied the write despite the error. The same list is not written again before the
         time `retry`, unless the node reconnects.
         """
         self._saving, self._failure = False, _Failure(record, reason, retry)
@@ -349,7 +356,7 @@ class EdgeNode:
         return self._shares.waiting + sum(1 for _ in changes)
 
     def _tasks(self, now: float) -> list[_Task]:
-        """Return the next frame for each object, but hold back jobs while Datasets or Models have yet to be sent.
+        """Return the next message to send for each object. Skip jobs while Datasets or Models have yet to be sent.
 
         A local controller looks up a job's Dataset and Models only once, when it first sees the job, so they must
         arrive before the job.
@@ -359,9 +366,9 @@ class EdgeNode:
             self._served.clear()
         keys = (task.send.key for task in tasks if not task.repeats)
         missing = {key for key in keys if key.kind in _RANKS and key in self._desired}
-        # Normally, an unsent Dataset or Model holds back all jobs in its namespace. But a Dataset or Model that could
-        # not be recorded in the node's ledger ConfigMap might never be sent. Such an object holds back only the jobs
-        # that depend on it.
+        # Normally, all jobs in a namespace wait until the namespace's Datasets and Models have been sent. But a Dataset
+        # or Model that could not be added to the node's ledger ConfigMap might never be sent. Only the jobs that use
+        # such an object wait for it.
         early = {key.namespace for key in missing if self._failure is None or key in self._saved}
 
         def is_early(key: Key) -> bool:
@@ -373,15 +380,15 @@ class EdgeNode:
         return [task for task in tasks if task.send.key.kind in _RANKS or task.removes or not is_early(task.send.key)]
 
     def _is_unrecorded(self, task: _Task) -> bool:
-        """Return whether the frame's object must be recorded in the node's ledger ConfigMap before it is sent."""
+        """Return whether the task's object must be added to the node's ledger ConfigMap before it can be sent."""
         if task.send.operation != "insert" or task.repeats:
             return False
         return self._saved.get(task.send.key) != self._after_insert(task.send).identity
 
     def _task(self, key: Key, now: float) -> _Task | None:
-        """Return the next frame for an object, or None if the object needs no frame.
+        """Return the next message to send about an object, or None if there is nothing to send.
 
-        In the latter case, the key is also removed from `_open`, the set of objects that might still need a frame.
+        If there is nothing to send, the key is also removed from `_open`, the set of objects that `next` looks at.
         """
         if self._shares.is_waiting(key):
             self._open.discard(key)
@@ -392,11 +399,12 @@ class EdgeNode:
         if change is not None:
             if change.operation == "insert" and self._keys_since.get(key, -math.inf) > self._checked:
                 return _Task(math.inf, change)
-            # A task with the flag `removes` is part of deleting an object, and runs before other tasks. Normally the
-            # flag is also set on the insert frame that sends a harmless state (`before_delete`) just before a delete.
-            # But if the object was not sent on this connection yet, the local controller might have restarted, and
-            # would then need the job's Models before the job. In that case, the harmless state is scheduled like an
-            # ordinary insert.
+            # Messages with the flag `removes` are sent before all other messages. Every delete has this flag.
+            #
+            # Some jobs are inserted once more just before they are deleted (see `EdgeObject.before_delete`). That
+            # insert gets the flag only if the job was already sent on this connection. On a new connection, the local
+            # controller might have restarted, and a restarted local controller must get a job's Models before the job.
+            # Without the flag, the job's insert is sent after the Models.
             parts = delivery is not None and delivery.content is not None and self._is_outdated(key)
             removes = change.operation == "delete" or parts
             return _Task(delivery.not_before if delivery else 0.0, change, removes=removes)
@@ -404,9 +412,9 @@ class EdgeNode:
             again = Send("delete", key) if delivery.deleted else Send("insert", key, delivery.content or b"{}")
             return _Task(delivery.repeat, again, repeats=True, removes=delivery.deleted)
         if delivery is not None and delivery.deleted:
-            # If the deleted object is created again, its insert frame must wait until the time `delivery.not_before`.
-            # Otherwise the local controller might handle the insert before the delete. So keep the object's entry in
-            # `_deliveries` until that time has passed.
+            # The object has been deleted from the node, but might be created again soon. An insert that closely follows
+            # the delete might be handled first, so the insert has to wait until `delivery.not_before`. Keep the entry
+            # in `_deliveries` until then, because the entry stores that time.
             if now < delivery.not_before:
                 return _Task(delivery.not_before, Send("delete", key), repeats=True, removes=True)
             del self._deliveries[key]
@@ -414,7 +422,7 @@ class EdgeNode:
         return None
 
     def _close(self, key: Key) -> None:
-        """Note that an object needs no more frames.
+        """Note that there is nothing more to send about an object.
 
         If the object is neither desired nor on the node, free its space in the node's ledger ConfigMap.
         """
@@ -423,7 +431,7 @@ class EdgeNode:
             self._open.update(self._shares.release(key))
 
     def _change(self, key: Key) -> Send | None:
-        """Return the next frame that moves an object toward its desired state, or None if no change is needed."""
+        """Return the next insert or delete that moves an object toward its desired state, or None if none is needed."""
         desired, delivery = self._desired.get(key), self._deliveries.get(key)
         if desired is None:
             return None if delivery is None or delivery.deleted or key in self._undecided else Send("delete", key)

@@ -75,15 +75,15 @@ class EdgeObject:
         have lost some of that state, the object is deleted from the node and sent again.
     :param replay: an earlier state of the object, which makes the local controller collect the same samples again. If
         set, it is sent ahead of `content` whenever the object is created on the node.
-    :param before_delete: a harmless state of the object. When the object has to be replaced on the node, this state is
-        sent before the delete. When a local controller deletes an object, it also removes the directories that the
-        object refers to. Sending this state first protects those directories.
-    :param keys: a hash of the storage credentials, which the local controller reads only once. When the hash changes,
-        the object is deleted from the node and sent again. This is postponed while the field `needs` is
-        `Memory.UNKNOWN`, because workers might be running then. Results that the workers report while the object is
-        missing from the node would be dropped. Unlike a new `identity`, a new hash of the credentials does not
-        invalidate the node's reports on the object. The hash is not stored in the ledger, the ConfigMap that records
-        which objects were sent to the node.
+    :param before_delete: a version of the object in which a directory's path is replaced by a dummy path. When a local
+        controller deletes an object, it also removes the directory that the object refers to. So if the object is only
+        being deleted in order to be sent again, this version is sent before the delete, and the directory survives.
+    :param keys: a hash of the storage credentials. The local controller reads the credentials only once, so the object
+        is deleted from the node and sent again when the hash changes. This is postponed while the field `needs` is
+        `Memory.UNKNOWN`. The job's workers might be running at that time, and the local controller drops the results
+        that they report while it does not have the job. The hash differs from `identity` in two ways. The node's
+        reports on the object are accepted even after the hash has changed. And the hash is not stored in the ledger,
+        the ConfigMap that records which objects were sent to the node.
     :param dataset: the Dataset from which the job gets its samples. The local controller keeps a pointer to the
         Dataset, so the job gets no more samples once that Dataset has been deleted from the node.
     :param may_exist: whether the node might already have the object although the manager has no record of sending it.

@@ -187,8 +187,9 @@ def _write_model_metrics(client: Client, job: Mapping[str, Any], reports: _Repor
 class _LiveObjects:
     """An implementation of `RelatedObjects` that reads from the API server instead of from informer caches.
 
-    A stale cache could cause a valid report to be dropped, and the node would not send the report again. Each response
-    is remembered, so several reports that need the same object cause only one request.
+    A report is validated against related objects, such as the job's Dataset. With a stale cache, a valid report could
+    fail this validation and be lost, because a node never sends a report twice. Each response of the API server is
+    remembered, so several reports that need the same object cause only one request.
     """
 
     client: Client

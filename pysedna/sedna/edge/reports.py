@@ -20,16 +20,17 @@ Fields: TypeAlias = dict[str, Any]
 
 MAX_KNOWLEDGE_LENGTH = 64 << 10  # characters of JSON
 _ROUND = ("Training", "DoTraining")
-# Limits on the metrics in the message of a federated job's round condition. The Model's status has all the metrics.
+# Limits on the metrics that a federated job shows in the message of its condition about the current training round.
+# The status of the job's Model has all the metrics.
 _MAX_ROUND_METRICS, _MAX_ROUND_METRIC_LENGTH = 5, 60
 
 
 def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects, now: str) -> Fields | None:
     """Validate an untrusted report, and return the resulting changes to the status, or None if the report is ignored.
 
-    The node that is responsible for a learning job's current stage may send an invalid report. The stage is then marked
-    as failed, and the error becomes the message of the Failed condition. Ignoring the report would leave the job stuck,
-    because the node sends no second report.
+    A learning job waits for a report from the node that is responsible for the job's current stage. That node sends
+    only one report, so the job would wait forever if an invalid report were simply ignored. An invalid report from that
+    node therefore marks the stage as failed, and the validation error becomes the message of the Failed condition.
 
     :param now: the current time in RFC 3339 format.
     """
@@ -53,7 +54,7 @@ def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects
 
 
 def is_round(condition: Mapping[str, Any]) -> bool:
-    """Return whether `condition` is the one that shows the current round of a federated job."""
+    """Return whether `condition` is the one that shows the current training round of a federated job."""
     return (condition.get("type"), condition.get("reason")) == _ROUND
 
 
@@ -81,10 +82,10 @@ def _metrics(status: Status, content: Mapping[str, Any], now: str) -> Fields | N
 
 
 def _round(status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
-    """Return the conditions of a federated job after a report of a round, or None if they do not change.
+    """Return a federated job's conditions after a worker has reported a training round; None if they do not change.
 
-    Every training worker reports each round. The status keeps a single round condition, which is built from the first
-    report of the most recent round.
+    Each training round is reported several times, once by every training worker. The status has only one condition
+    about rounds. That condition is built from the first report about the most recent round.
     """
     number = _of_workers(content).get("currentRound")
     conditions = list(status.get("conditions") or ())
@@ -134,7 +135,7 @@ REPORTED: Mapping[str, Callable[[Status, Mapping[str, Any], str], Fields | None]
 """For each kind that local controllers report on, the function that computes the new status from a report."""
 
 STAGED = frozenset(kind.lower() for kind, change in REPORTED.items() if change is _stage)
-"""The lower-case kinds for which a report advances the job to its next state, instead of overwriting a value."""
+"""The lower-case kinds whose jobs go through stages (Train, Eval, Deploy). A report moves such a job forward."""
 
 
 class _ReportedModel(msgspec.Struct):

@@ -106,8 +106,9 @@ def _input(given: Any, stage: str, job: Mapping[str, Any], model_url: ModelUrl) 
     directory = stage.lower()
     samples = f"data/{directory}/ROUND/FILE"
     for field, layout in (("dataURL", samples), ("dataIndexURL", samples), ("outputDir", f"{directory}/ROUND")):
-        # A report that starts a training must contain outputDir. If the field were missing, the training worker would
-        # fall back to the job's `spec.outputDir`, and would mount the parent of that directory.
+        # These fields are optional, except that a report that starts a training must contain outputDir. Without it, the
+        # training worker would use the job's `spec.outputDir`. A worker's pod mounts the parent of its output
+        # directory, so the pod would get access to files outside `spec.outputDir`.
         if given.get(field) or (stage, field) == (TRAIN, "outputDir"):
             pattern = layout.replace("ROUND", "[0-9]{1,9}").replace("FILE", r"\w+\.\w+")
             screened[field] = _below(output, given.get(field), pattern)
@@ -137,9 +138,9 @@ def _input_url(url: Any, model_urls: Sequence[str], job: Mapping[str, Any]) -> s
 
 
 def _trained_urls(job: Mapping[str, Any]) -> list[Any]:
-    """Return the URLs of the models that were trained in the last completed round.
+    """Return the URLs of the models from the job's last completed cycle of training, evaluation and deployment.
 
-    These URLs can be outside the job's `spec.outputDir` if the user has changed `spec.outputDir` since that round.
+    These URLs can be outside the job's `spec.outputDir` if the user has changed `spec.outputDir` since that training.
     """
     return [model.get("url") for model in base_models(_conditions(job))]
 

@@ -52,7 +52,7 @@ RETRY = (1.0, 30.0)  # initial and maximum backoff in seconds after a failed wri
 SaveRecord = Callable[[str, Record], None]
 RESPONSE_TIMEOUT = 5.0  # seconds without any answer after which a connection counts as dead
 KEEPALIVE = 10.0  # seconds between pings while there is nothing to send
-SLOWEST = 10_000  # bytes per second; the timeouts for sending a frame assume that a link is at least this fast
+SLOWEST = 10_000  # bytes per second; the timeouts for sending a message assume that a link is at least this fast
 FULL = 0.1  # seconds to wait before retrying a report that did not fit into the queue
 
 Tls = ssl.SSLContext | Callable[[], ssl.SSLContext]
@@ -262,8 +262,8 @@ class Connection:
     async def run(self, request: web.BaseRequest, checked: float) -> web.WebSocketResponse:
         """Serve the connection until it ends.
 
-        Reports that arrived before the connection ended are still queued with the `accept` callback, unless the
-        client's credentials were revoked.
+        Reports that arrived before the connection ended are not lost: they are passed to the `accept` callback before
+        this method returns. They are dropped only if the client's credentials were revoked.
 
         :param checked: the `time.monotonic()` at which the client's credentials were known to be valid.
         """
@@ -371,13 +371,13 @@ class Connection:
             await self._ping()
 
     async def _ping(self, transfer: float = 0.0) -> None:
-        """Send a ping and wait for the pong, which shows that the peer has read all earlier frames.
+        """Send a ping and wait for the pong, which shows that the peer has read all earlier WebSocket messages.
 
-        Raises TimeoutError if the peer stays silent. The wait is extended while other frames keep arriving, because the
-        pong may be queued behind many reports. It is also extended while the server has paused reading from this node,
-        because the server cannot see a pong during that time.
+        Raises TimeoutError if the peer stays silent. The wait is extended while other messages keep arriving, because
+        the pong may be queued behind many reports. It is also extended while the server has paused reading from this
+        node, because the server cannot see a pong during that time.
 
-        :param transfer: extra seconds to allow for transferring the frames that were sent before the ping.
+        :param transfer: extra seconds to allow for transferring the messages that were sent before the ping.
         """
         self._pings += 1
         payload = str(self._pings).encode()
@@ -421,7 +421,7 @@ class Connection:
                     await self._pass_on(replace(report, node=self.node))
 
     async def _pace(self, size: int) -> None:
-        """Pause reading if the node exceeds its rate limit. Its frames are delayed, but not dropped."""
+        """Pause reading if the node exceeds its rate limit. The node's messages are delayed, but not dropped."""
         if delay := self._frame_rate.spend(self.node, time.monotonic(), 1 + size / WRITE_BYTES):
             self._congested = True
             await asyncio.sleep(delay)

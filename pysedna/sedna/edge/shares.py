@@ -1,9 +1,10 @@
 """`Shares`: divides the space in one node's ledger among namespaces. Does no I/O.
 
 The ledger is a ConfigMap that records which objects may exist on the node. Each namespace can use at most a quarter of
-the space that the other namespaces leave free. With this rule, the ledger never overflows, and a new namespace still
-finds room after twenty namespaces have used their full shares. Objects that do not fit wait for space in first-in,
-first-out order.
+the space that the other namespaces leave free. For example, the first namespace can use 25% of the ledger, and the
+second can use a quarter of the remaining 75%. So the ledger never overflows, and there is room for a new namespace even
+after twenty namespaces have used all that they can. Objects that do not fit wait for space in first-in, first-out
+order.
 """
 
 from __future__ import annotations

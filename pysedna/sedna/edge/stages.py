@@ -121,8 +121,9 @@ def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now:
     if isinstance(output, dict) and output.get("models"):
         data["output"] = {"models": output["models"]}
     if (stage, status) == (DEPLOY, READY) and (store := data_of(newest(conditions, TRAIN, WAITING)).get("store")):
-        # Copy `store`, which holds the round's output directory and Secret, into the Deploy/Ready condition. The
-        # deployed model is still used after the round has ended, and the job's spec might have changed by then.
+        # `store` holds the output directory and the Secret with which the new model was trained. The inference worker
+        # needs them to read the model for as long as the model is deployed, even if the job's spec changes meanwhile.
+        # So keep a copy of `store` in the Deploy/Ready condition.
         data["store"] = store
     reason = "ReportedFailure" if status == FAILED else ""
     return put(conditions, stage, status, now, data=data, reason=reason, message="reported by lc")
@@ -138,12 +139,14 @@ def models_of(condition: Condition | None, side: str) -> list[dict[str, Any]]:
 def base_models(conditions: Sequence[Condition]) -> list[dict[str, Any]]:
     """Return the models that were trained in the last completed round. The next training starts from these models.
 
-    The list is empty until the first round has completed.
+    A round is one cycle of training, evaluation and deployment. The list is empty until the first round has completed.
 
-    The Train/Completed condition cannot be used for this, because it holds the result of the latest training. That
-    result might be unusable or belong to a failed round. So when a round completes, its result is copied into the
-    Train/Waiting condition. Upstream Sedna's manager makes no such copy, but keeps all old conditions. If the copy is
-    missing, the result is therefore looked up in the old conditions.
+    When a round completes, the manager copies its models into the Train/Waiting condition, and this function reads that
+    copy. The Train/Completed condition is no substitute, because it holds the result of the latest training, even if
+    that result is unusable or its round failed later.
+
+    A job that upstream Sedna's manager has handled has no such copy. That manager keeps the conditions of all earlier
+    rounds, so for such a job the models are looked up in those conditions.
     """
     kept = data_of(newest(conditions, TRAIN, WAITING)).get("models")
     if isinstance(kept, list) and state(conditions) != (DEPLOY, COMPLETED):
@@ -164,9 +167,9 @@ def model_reference(model: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def round_of(ready: Condition | None) -> int:
-    """Return the round number from a Train/Ready condition, or 0 if it has no round number.
+    """Return the number of the training round from a Train/Ready condition, or 0 if the condition has no such number.
 
-    Local controllers count the rounds, and use the round number as the last segment of the output directory.
+    Local controllers number the trainings of a job, and use the number as the last segment of the output directory.
     """
     given = data_of(ready).get("input")
     found = re.search(r"/(\d{1,9})/?$", str(given.get("outputDir"))) if isinstance(given, dict) else None

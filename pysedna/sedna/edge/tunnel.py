@@ -1,8 +1,8 @@
 """`Tunnel`: a proxy that runs next to a local controller, and adds TLS and token rotation to its connection.
 
-A local controller reads its environment only at startup, and restarting it to pick up a new token would lose the round
-in progress. So the tunnel adds the current token to each WebSocket handshake. When the token changes, the tunnel closes
-the connection, and the local controller reconnects.
+A local controller reads its environment only at startup, so it would need a restart to pick up a new token. A restart
+would lose the progress of its learning jobs. So the tunnel adds the current token to each WebSocket handshake. When the
+token changes, the tunnel closes the connection, and the local controller reconnects.
 
 Any client of the tunnel can act as the node. The tunnel must therefore listen on an address that only the local
 controller can reach.
@@ -72,8 +72,9 @@ class Tunnel:
             for task in done:
                 task.result()
             if down not in done:
-                # A local controller never sends a report twice, so a report that is dropped here would be lost. Keep
-                # forwarding the local controller's data until it disconnects.
+                # The token has changed, or the local controller has stopped sending. Close only the direction toward
+                # the local controller, and keep forwarding its data until it disconnects. The data may contain reports,
+                # and a local controller never sends a report twice.
                 down.cancel()
                 to_node.write_eof()
                 async with asyncio.timeout(SILENCE):

@@ -45,7 +45,8 @@ class Cache:
     """
 
     def __init__(self, directory: Path, worker: str) -> None:
-        # Each user ID has its own subdirectory, because one user could not append to the files of another user.
+        # Pods may run with different user IDs, and a user cannot append to a partial download that another user has
+        # created. So each user ID has its own subdirectory.
         self.directory = directory / str(os.geteuid())
         self._blobs, self._leases, self._worker = self.directory / "blobs", self.directory / "leases", digest(worker)
         self.directory.mkdir(0o700, parents=True, exist_ok=True)
@@ -67,9 +68,9 @@ class Cache:
 
     @contextmanager
     def lease(self, listing: Listing) -> Iterator[None]:
-        """Take a lease, which protects the cached files in `listing` from deletion.
+        """Protect the cached files in `listing` from deletion, by creating a lease file that lists them.
 
-        If the `with` block succeeds, the new lease replaces the lease that this worker took for an earlier download.
+        If the `with` block succeeds, the files of this worker's earlier download lose their protection.
         """
         content = msgspec.json.encode(listing)
         pending = self._leases / f"{self._worker}-{digest(content.decode())}{_PENDING}"
@@ -128,9 +129,10 @@ class Cache:
         return lease.name.startswith(self._worker) and lease.suffix == state
 
     def _end_leases(self, is_over: Callable[[Path], bool]) -> None:
-        """Delete expired leases and the leases for which `is_over` is true. Then delete the files that have no lease.
+        """Delete expired leases and the leases for which `is_over` is true. Then delete the unprotected model files.
 
-        The lease of a running process is never deleted. The caller must hold the lock of the cache.
+        A lease is a file that protects the model files of one download from deletion. The lease of a running process is
+        never deleted. The caller must hold the lock of the cache.
         """
         for lease in self._leases.iterdir():
             if (is_over(lease) or _is_expired(lease)) and not _is_held(lease):

@@ -87,8 +87,8 @@ class Repository:
     async def _look_up_patiently(self, revision: str) -> tuple[str, list[File]]:
         """Look up a revision, and retry if the hub is unreachable.
 
-        When the lookup fails, the caller falls back to an earlier download, which may have an older commit. The retries
-        keep a single lost connection from causing that fallback.
+        If the hub is unreachable, the caller falls back to a cached download, which may have an older commit. A single
+        lost connection should not have that effect, so the lookup is tried several times.
         """
         for _ in range(LOOKUP_ATTEMPTS - 1):
             with suppress(UnreachableError):

@@ -86,7 +86,7 @@ class Listing(msgspec.Struct, frozen=True):
     files: tuple[File, ...]
 
     def answers(self, source: str, revision: str) -> bool:
-        """Return whether this listing can be used for the given source and revision without asking the hub."""
+        """Return whether this file list was made for the given source and revision, so the hub need not be asked."""
         return self.source == source and revision in (self.revision, self.commit)
 
 
@@ -143,8 +143,9 @@ def _matches(file: File, pattern: str) -> bool:
 
 def _in_one_precision(weights: Sequence[File]) -> set[File]:
     """Return the weight files to download, choosing a single precision for each part of the model."""
-    # Group the weight files on two levels. The file name without the precision identifies a part of the model. Within
-    # each part, the file name with the precision identifies a variant of that part.
+    # Group the weight files by the part of the model, which is the file name without the precision. Then group the
+    # files of each part by precision. For example, encoder_fp16.onnx and encoder_int8.onnx are two variants of the part
+    # "encoder".
     parts: dict[str, dict[str, list[File]]] = {}
     for file in weights:
         name = _SHARD.sub("", _SUFFIX.sub("", file.path))

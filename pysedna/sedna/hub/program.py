@@ -34,8 +34,8 @@ def main(arguments: Sequence[str]) -> int:
     given = parser.parse_args(arguments)
     if (url := parse(given.url)) is None:
         parser.error(f"expected {URL_SYNTAX}, got {redact_url(given.url)!r}")
-    # The following environment variables are copied from the worker's container. The certificate paths that they
-    # contain might not exist in this init container.
+    # The manager copies these two variables from the worker's container. This init container has another image and
+    # other mounts, so the paths in the variables might not exist here. Unset a variable whose path does not exist.
     for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"):
         if not Path(os.environ.get(name, "")).exists():
             del os.environ[name]
@@ -60,8 +60,8 @@ def download(url: ModelUrl, format: str, cache: Cache, directory: Path) -> Repor
     endpoint = os.environ.get("HF_ENDPOINT") or _PUBLIC_HUB
     repository = Repository(endpoint, url.repository, _token(), _log)
     source = digest(repr((endpoint, url.repository, url.patterns or format.lower())))
-    # A kubelet runs a pod's init containers again after the node has rebooted. The pod must then keep the commit that
-    # it has already downloaded, even if the branch on the hub has moved.
+    # `directory` may already hold a complete download, because a kubelet runs a pod's init containers again after the
+    # node has rebooted. Keep that download, so that the pod's model does not change if the branch on the hub has moved.
     own = read_listing(_record_of(directory))
     if own is not None and own.answers(source, url.revision) and all(_is_intact(directory, file) for file in own.files):
         return Report(own.commit)
@@ -111,10 +111,9 @@ def _install(listing: Listing, cache: Cache, directory: Path, fetch: Callable[[F
 def _lacking_bytes(listing: Listing, cache: Cache, copy: Path | None) -> int:
     """Return how many more bytes of free disk space the download needs.
 
-    A model that fills the disk would make the kubelet evict pods, perhaps including the worker that is still serving.
-    So the download must leave 10% of the disk free, which is the kubelet's default eviction threshold. If less than 10%
-    is free even before the download, we assume that the kubelet is configured with a different threshold. The download
-    may then use all free space.
+    By default, the kubelet evicts pods when less than 10% of the disk is free. It might even evict the worker that is
+    serving the previous model. So the download must leave 10% of the disk free. If less than 10% is free before the
+    download, we assume that the kubelet is configured with a different threshold, and allow the use of all free space.
 
     :param copy: the directory into which the files are copied for the pod, or None if they are hard-linked.
     """

@@ -62,9 +62,10 @@ def _readiness(dataset: Object, stored: Mapping[str, Any], waited: float) -> Rea
     location, samples = spec_hash([node, url]), stored.get("numberOfSamples")
     fields: dict[str, Any] = {"location": location}
     has_moved = stored.get("location", location) != location
-    # If the Dataset's node or URL has changed, the number of samples in the status belongs to the old location and must
-    # be discarded. There is one exception. If the number in the latest status (`stored`) differs from the number in the
-    # informer's cached copy (`dataset`), a node has only just reported the number, so we keep it.
+    # If the Dataset's node or URL has changed, the number of samples in the status normally belongs to the old
+    # location, and is discarded. But the number may already belong to the new location. We assume so if the number in
+    # the latest status (`stored`) differs from the number in the informer's cached copy (`dataset`), because that shows
+    # that a node has only just reported the number.
     if has_moved and samples == (dataset.get("status") or {}).get("numberOfSamples"):
         samples = fields["numberOfSamples"] = None
     if samples:

@@ -82,7 +82,8 @@ def _pause(job: Job) -> Finding:
 def _failures(job: Job) -> Iterator[Finding]:
     """Yield a finding if the current round of a learning job has failed repeatedly.
 
-    Without this finding, the job would look healthy during each new attempt.
+    A learning job retries a failed round of training, evaluation and deployment. During each retry, the job's state
+    looks normal, so the earlier failures would go unnoticed without this finding.
     """
     if job.round is not None and job.round.failures > 1 and (last := job.round.failure) is not None:
         title = f"The current round of {job.name} has failed {job.round.failures} times"

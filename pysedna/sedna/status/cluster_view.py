@@ -169,7 +169,8 @@ def _datasets(client: Client, namespaces: Sequence[str]) -> list[Object]:
 def _leader(client: Client, key: ObjectKey) -> Leader | None:
     """Return the leader according to a Lease, or None if the Lease cannot be read.
 
-    None does not mean that there is no leader, because the managers may use a different Lease than `key`.
+    If the Lease `key` does not exist, the managers may be using a Lease with another name or namespace. So None means
+    that the leader is unknown, not that there is no leader.
 
     The timestamps in a Lease come from the leader's clock, which may differ from the local clock. So this function does
     not compare the timestamps with the local time. Instead, like a candidate in a leader election, the function waits

@@ -31,7 +31,8 @@ def diagnose(snapshot: Snapshot, now: float) -> list[Finding]:
     Findings that block all jobs come first, and findings about jobs that have failed permanently come last.
     """
     if not snapshot.api.ok:
-        # The API server is down, and the snapshot only shows the state up to the start of that outage.
+        # The API server is down, so the snapshot shows the state at the start of the outage. Measure durations only up
+        # to that moment, because the jobs may have made progress since then.
         now = min(now, unix_time(snapshot.api.since, now))
     nodes = {node.name: node for node in snapshot.nodes}
     found: dict[str, Finding] = {}

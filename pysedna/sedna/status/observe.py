@@ -283,9 +283,10 @@ def _training(obj: Object, conditions: Sequence[Mapping[str, Any]], base: Mappin
 def _stage(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, Condition]:
     """Return the state and the current condition of an incremental or lifelong learning job.
 
-    Only the job's last condition describes the current state, and that condition's reason says what the job is waiting
-    for. Some reasons are part of normal operation, and some are already shown as the problem of a worker. For any other
-    reason, the returned condition gets the type Pending, so that the reason is reported as a problem.
+    The job's last condition describes the current state, and that condition's reason says what the job is waiting for.
+    The module `causes` reports conditions of the type Pending as problems. So if the reason indicates a problem, the
+    returned condition gets the type Pending. The type stays unchanged if the reason is part of normal operation (such
+    as WorkersStarting), or if a worker already shows the same reason.
     """
     condition = _condition(last)
     known = {"", "WorkersStarting", "WaitingForResult", *WAITS, *(worker.reason for worker in workers)}
@@ -416,9 +417,9 @@ def _since(pod: Object) -> str:
 def _cluster_time(pod: Object, node_time: float) -> float:
     """Convert a Unix time from the clock of a pod's node to the clock of the API server.
 
-    The offset between the clocks is estimated by assuming that the kubelet accepted the pod (`status.startTime`) at the
-    moment the pod was created. If the pod was not scheduled immediately, the result is too early by the time that the
-    pod waited for a node.
+    The offset between the clocks is estimated from two timestamps of the pod: `creationTimestamp` from the API server's
+    clock, and `status.startTime` from the node's clock. We assume that both stand for the same moment. That assumption
+    is wrong for a pod that had to wait for a node: after a wait of 10 seconds, the result is 10 seconds too early.
     """
     accepted = unix_time((pod.get("status") or {}).get("startTime"), None)
     return node_time if accepted is None else unix_time(pod.creation_timestamp, accepted) + node_time - accepted

@@ -28,10 +28,10 @@ STEP = 120.0  # for a pod to start, and for a learning job to move from one stat
 SLOW = 600.0  # for downloads, and for all workers of a job to start or to end
 
 COUNT_INTERVAL = 60.0  # seconds between two sample counts by a local controller
-# A local controller might count fewer training samples than the manager, because the local controller rounds down.
-# ROUNDING is the largest fraction of the samples that we assume to be lost in this way. Without the lost samples, there
-# might be too few samples to trigger a training. In that case, the training is reported as overdue only after SLOW
-# seconds, instead of after STEP seconds.
+# A local controller uses a fraction of each batch of new samples for training, and rounds the number down. The manager
+# computes that fraction from the total, so the manager can get a higher number of training samples. We assume that the
+# local controller's number is lower by at most the fraction ROUNDING. If the manager's number triggers a training but
+# the lower number does not, the training may not be due yet. Its time limit is then SLOW seconds, not STEP seconds.
 ROUNDING = 0.2
 LISTED = 3  # maximum number of workers listed in one finding
 
@@ -250,7 +250,8 @@ def _rounding_loss(training: Training, dataset: Dataset) -> int:
     """Return the maximum number of training samples that a local controller may have lost to rounding.
 
     For each batch of new samples, the local controller computes how many are used for training, and rounds that number
-    down. So each additional batch can lose up to one sample.
+    down. So each batch can lose up to one sample. At most one batch arrives every `COUNT_INTERVAL` seconds, so the
+    result is the number of such intervals between the previous training and the latest sample count.
     """
     seconds = unix_time(dataset.counted, 0.0) - unix_time(training.previous, 0.0)
     return max(0, math.ceil(seconds / COUNT_INTERVAL))

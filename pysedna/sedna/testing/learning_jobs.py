@@ -5,9 +5,9 @@ sees the job, and ignores later changes to them. Likewise, the local controller 
 job's Models on first use, and ignores later changes to these objects.
 
 A job's state is a stage and a condition type, such as Train/Waiting. In Train/Waiting, the local controller starts a
-training whenever there are enough new samples, even if the manager has not yet heard of the previous training. In any
-state other than Train/Waiting, the local controller acts only once per round. The local controller acts on such a state
-again only after it has seen the job return to Train/Waiting.
+training whenever there are enough new samples, even if the manager has not yet heard of the previous training. The
+local controller acts on each of the other states, such as Eval/Waiting, only once, and remembers that it has done so.
+It forgets which states it has handled when it sees the job return to Train/Waiting.
 """
 
 from __future__ import annotations

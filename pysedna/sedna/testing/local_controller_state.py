@@ -37,9 +37,9 @@ class LocalControllerState:
         self.database: set[Key] = set()
         """The keys of the objects in the on-disk database. After a restart, this can include keys not in `objects`."""
         self.removed_files: set[str] = set()
-        """The paths from the hot-update annotations of deleted jobs.
+        """The file paths in the annotation `sedna.io/model-hot-update-config` of the jobs that were deleted.
 
-        A real local controller removes the directories that contain these paths.
+        When such a job is deleted, a real local controller removes the directory that contains the file.
         """
         self.samples = dict(samples or {})
         self._counted: dict[Key, int] = {}
@@ -53,7 +53,10 @@ class LocalControllerState:
         self._deleted: dict[Key, float] = {}
 
     def handle(self, frame: str, now: float) -> Report | None:
-        """Handle a frame from the manager, and return the resulting report, if any. Raises LocalControllerCrashed."""
+        """Handle a WebSocket message from the manager, and return the resulting report, if any.
+
+        Raises LocalControllerCrashed if the message would crash a real local controller.
+        """
         message = json.loads(frame)
         header = message["header"]
         key = Key(header["resourceKind"], header["namespace"], header["resourceName"])

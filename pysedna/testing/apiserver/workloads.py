@@ -200,7 +200,8 @@ def _pod_status(pod: Json, phase: str, state: Json, *, ready: bool) -> Move:
     containers = [
         {"name": each["name"], "image": each.get("image", ""), **common} for each in pod["spec"]["containers"]
     ]
-    # Keep the conditions of readiness gates, whose types contain a slash.
+    # Keep the conditions that other controllers have set for the pod's readiness gates. Recognize these conditions by
+    # the slash in their type, as in "example.com/ready".
     conditions = [each for each in pod.get("status", {}).get("conditions", ()) if "/" in each["type"]]
     conditions += [{"type": "PodScheduled", "status": "True"}, {"type": "Ready", "status": str(ready)}]
     name = pod["metadata"].get("generateName") or pod["metadata"]["name"]
@@ -254,8 +255,8 @@ def _daemon_set(obj: Json, pods: Sequence[Json], nodes: Sequence[str]) -> Iterat
     on_node: dict[str, list[Json]] = {node: [] for node in nodes}
     for pod in pods:
         on_node.setdefault(pod["spec"].get("nodeName", ""), []).append(pod)
-    # As in Kubernetes, the status counts only the oldest pod on each node. A node therefore does not count as updated
-    # until its old pod is deleted.
+    # During a rollout, a node can have both an old and a new pod. As in Kubernetes, the status counts only the oldest
+    # pod on each node. A node therefore does not count as updated until its old pod is deleted.
     oldest = [pod for node in nodes for pod in islice(filter(_is_active, on_node[node]), 1)]
     ready = sum(map(_is_ready, oldest))
     yield from _report(
@@ -306,8 +307,8 @@ def _job(job: Json, pods: Sequence[Json], now: str) -> Iterator[Move]:
         yield from _report(job, conditions=[{"type": "Suspended", "status": "True", "reason": "JobSuspended"}])
         yield from (Move("delete", pod) for pod in pods if _is_active(pod))
         return
-    # Ignore a pod that fails because it is being deleted. Jobs in this model do not retry, so counting that pod would
-    # fail the whole Job.
+    # A running pod gets the phase Failed when someone deletes it. In this model, a single failed pod fails the whole
+    # Job. So that deleting a pod does not fail the Job, ignore the failed pods that are being deleted.
     phases = [_phase(pod) for pod in pods if not (_is_deleted(pod) and _phase(pod) == "Failed")]
     parallelism = job["spec"].get("parallelism", 1)
     count = job["spec"].get("completions", max(parallelism, 1))

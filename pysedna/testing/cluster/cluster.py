@@ -311,11 +311,11 @@ def _process_names(processes: bool | Sequence[str], nodes: Sequence[str]) -> lis
 def _first_version() -> int:
     """Return the first resource version for a new cluster, which is the current Unix time in microseconds.
 
-    A new cluster may replace an old cluster on the same port while clients still remember old resource versions. If the
-    new cluster's resource versions were lower than the remembered versions, the clients would wait until the new
-    cluster had caught up. Because the new versions are higher, the clients' watches expire and the clients list again.
+    A client may remember a resource version from an earlier cluster that listened on the same port. That version must
+    be lower than all versions of the new cluster. The client's watch then fails as expired, and the client lists the
+    objects again. A client with a higher version would just wait for the new cluster to reach that version.
 
-    The current time in microseconds is higher than every resource version of the old cluster. The reason is that the
-    resource version grows by only one with each write, and a write takes much longer than a microsecond.
+    The current time in microseconds is higher than every version of the earlier cluster. That cluster began counting at
+    its own start time and added one for each write, and a write takes much longer than a microsecond.
     """
     return time.time_ns() // 1000

@@ -54,8 +54,8 @@ class StateFile:
         except sqlite3.Error as error:
             raise self._to_error(error) from error
         try:
-            # Now that the database is open, check once more that no other user could have written its files. In a
-            # shared directory such as /tmp, another user may have created the write-ahead log in the meantime.
+            # The files were checked before the database was opened. But in a shared directory such as /tmp, another
+            # user may have created SQLite's write-ahead log file just after that check. So repeat the check.
             self._trusted_files()
         except OSError as error:
             self.close()

@@ -14,7 +14,8 @@ from pysedna.controller import Context, Manager
 
 _DRIVER = "simulate.pysedna.io"
 _CLAIM, _VOLUME = ("v1", "PersistentVolumeClaim"), ("v1", "PersistentVolume")
-# With this annotation, Kubernetes leaves the deletion of a released volume to the driver.
+# If a PersistentVolume has this annotation, Kubernetes does not delete the volume when its claim is gone. The storage
+# driver, which is this module, has to delete the volume.
 _PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 
 

@@ -30,7 +30,8 @@ def is_member(url: str, name: str, tls: KeyPair | None = None) -> bool:
 def compact(url: str, tls: KeyPair | None = None) -> int:
     """Compact etcd up to its current revision, and return that revision.
 
-    A key is written first to create a new revision, so that every resource version known to a client is compacted.
+    Compaction only discards the revisions that are older than the current revision. This function therefore first
+    writes a dummy key, so that the current revision is newer than every resource version that a client has seen.
     Raises OSError or HTTPError if a request fails.
     """
     key = base64.b64encode(b"pysedna/compacted").decode()

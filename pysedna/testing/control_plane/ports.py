@@ -18,7 +18,7 @@ _TRIES = 200
 def free_ports(count: int) -> Sequence[int]:
     """Choose different free TCP ports on 127.0.0.1. Raises OSError if there are not enough."""
     chosen: list[int] = []
-    # The global generator of `random` may have been seeded, in which case all processes would try the same ports.
+    # Do not use the global generator of `random`. If the tests have seeded it, all test processes get the same ports.
     generator = random.SystemRandom()
     for _ in range(_TRIES):
         port = generator.randint(_FIRST, _LAST)
@@ -31,7 +31,8 @@ def free_ports(count: int) -> Sequence[int]:
 
 def _is_free(port: int) -> bool:
     with socket.socket() as probe:
-        # Ignore connections in TIME_WAIT, as the servers do when they bind.
+        # Count a port as free if it only has closed connections in the TIME_WAIT state. The servers can bind to such a
+        # port, because they set SO_REUSEADDR too.
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             probe.bind(("127.0.0.1", port))

@@ -252,8 +252,9 @@ class Servers:
     def _controllers_are_active(self) -> bool:
         if "clusterrole-aggregation-controller" in self._controllers:
             admin = self._get("/apis/rbac.authorization.k8s.io/v1/clusterroles/admin")
-            # Role aggregation is complete once "admin" has the rule for pods/log. That rule arrives last, because it
-            # is first copied from "view" to "edit", and only then from "edit" to "admin".
+            # kube-controller-manager fills in the aggregated ClusterRoles by copying rules from "view" to "edit", and
+            # from "edit" to "admin". The rule for pods/log starts in "view", so it is among the last to reach "admin".
+            # Once "admin" has that rule, the aggregation is complete.
             if b'"pods/log"' not in admin:
                 return False
         if "serviceaccount-controller" not in self._controllers:

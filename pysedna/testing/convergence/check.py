@@ -56,8 +56,8 @@ def assert_converges(
     converge to the same state as without faults, and must not destroy anything along the way.
 
     The function prints and returns a summary of what was covered. It issues a `ConvergenceWarning` for children that
-    never appeared or never became ready. It also warns if a field differs between runs but may legitimately record a
-    past event, as ``status.lastUpgrade`` does.
+    never appeared or never became ready. Some fields, such as ``status.lastUpgrade``, seem to describe a past event,
+    and may therefore legitimately differ between runs. A difference in such a field only causes a warning.
 
     The ``localcluster`` extra must be installed. While the check runs, `time.time` and `datetime.now` return simulated
     time in the whole process.

@@ -24,8 +24,8 @@ class Coverage:
     :param faults: the number of runs with faults, by the name of the fault.
     :param fields: the fields that were edited, such as "spec.replicas".
     :param rejected: the error message for each field whose generated value was rejected. For a rejected value,
-        `assert_converges` only checks that the controller recovers when the edit is reverted. If the unedited example
-        object is rejected too, the error for that object is stored under the key "the example" instead.
+        `assert_converges` only checks that the controller recovers when the edit is reverted. If the object that was
+        passed to `assert_converges` is rejected even without an edit, that error has the key "the example".
     :param fields_left_out: the fields that were not edited, either because no alternative value was found or because
         `assert_converges` had reached its work limit (the `budget` argument).
     :param faults_left_out: the number of runs with faults that were not played because that work limit was reached.

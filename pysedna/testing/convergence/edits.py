@@ -1,7 +1,8 @@
 """Lists the fields of an example object, and generates alternative values for each field. All functions are pure.
 
-The generated values are ordinary and close to the example's values, because arbitrary values would mostly test how a
-controller rejects nonsense. For fields without a schema, the structure and types are inferred from the example.
+The example object is the object that the user passes to `assert_converges`. The generated values are ordinary and close
+to that object's values, because arbitrary values would mostly test how a controller rejects nonsense. For fields
+without a schema, the structure and types are inferred from the object.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from pysedna.testing.apiserver.registry.schema import INT_OR_STRING, PRESERVE, S
 ABSENT: Any = ...
 TEXTS = ("alpha", "1", "1.0.0", "10s", "1Gi", "https://example.com", "0 0 * * *", "2026-01-01T00:00:00Z")
 _NOT_EDITED = ("apiVersion", "kind", "metadata", "status")
-_DEPTH = 3  # how many levels to descend into fields that the schema declares but the example does not have
+_DEPTH = 3  # how many levels to descend into fields that the schema declares but the edited object does not have
 _TRIES = 3
 _TYPES = {bool: "boolean", int: "integer", float: "number", str: "string", list: "array", dict: "object"}
 
@@ -26,7 +27,11 @@ Path = tuple[str | int, ...]
 
 
 class EditedField(NamedTuple):
-    """A field that can be edited. `missing` is the number of elements of `path` that do not exist in the object."""
+    """A field that can be edited.
+
+    `missing` is the number of elements of `path` that do not exist in the object. For example, it is 2 for the path
+    spec.tls.port if the object has `spec` but no `spec.tls`.
+    """
 
     path: Path
     schema: Json

@@ -55,8 +55,9 @@ class Case(NamedTuple):
 class Explorer:
     """Generates and checks the scenarios for one example object.
 
-    `schema` is the schema of the example's kind. `inputs` are the initial objects, each paired with the schema of its
-    kind. Any schema may be empty. The methods raise AssertionError if a check fails.
+    `example` is the object that the user passed to `assert_converges`, and `schema` is the schema of its kind. `inputs`
+    are the other objects that the cluster contains at the start, each paired with the schema of its kind. Any schema
+    may be empty. The methods raise AssertionError if a check fails.
     """
 
     def __init__(
@@ -68,13 +69,13 @@ class Explorer:
         self._counts: Counter[str] = Counter()
 
     def cases(self) -> Iterator[Case]:
-        """Yield the "life" scenario, and then scenarios that edit fields.
+        """Yield a scenario that creates, deletes and recreates the user's object, then scenarios that edit its fields.
 
-        The example is no longer edited once half of the work limit (the `budget` of `assert_converges`) is used up.
+        The first scenario has the name "life". Each of the other scenarios edits one field and reverts the edit. Some
+        fields only have an effect together with other fields. Each field is therefore edited twice: once in the object
+        as the user passed it, and once in a copy that has all optional fields set.
 
-        The "life" scenario creates the example object, deletes it, and creates it again. Each field is edited twice:
-        once in the example itself, and once in a copy of the example that has all optional fields set. The edit in the
-        copy is needed because some fields only have an effect together with other fields.
+        No further fields are edited once half of the work limit (the `budget` of `assert_converges`) is used up.
         """
         example = self._example
         steps = [self._create(example), _delete("delete", example), self._create(example)]
@@ -107,18 +108,21 @@ class Explorer:
             return None
         reference = search.accept(run)
         if case.scenario.name == "life":
-            # Play the "life" scenario again right away, to find out early whether two runs without faults agree at all.
+            # This is the first scenario. Repeat it right away, to find out early whether two runs without faults lead
+            # to the same states.
             search.calibrate(reference)
-            # Compare the state before the example was created with the state after it was deleted. A field that differs
-            # may record past events. Add such fields to `search.records`, which excludes them from later comparisons.
+            # The scenario has created an object and deleted it. Compare the cluster before the creation with the
+            # cluster after the deletion. A field that differs may describe a past event, as a counter of deletions
+            # does. Add such fields to `search.records`, which is the set of fields that later comparisons ignore.
             start, _, deleted = run.step_records[:3]
             history.without_records(start, deleted, search.records, earlier=start)
         for error in () if run.step_records[1].errors else run.step_records[-1].errors:
             text = f"a spec that was accepted at first fails with {describe_exception(error)}"
             if not case.is_ordinary:
                 self._warn(run, text)
-            # When an edit is reverted, a controller may reject the original spec, for example because a volume cannot
-            # shrink. But the controller must not reject the original spec merely because time has passed.
+            # The controller accepted the original spec in the first step, but rejects the same spec in the last step.
+            # That can be legitimate: an edit in between may have enlarged a volume, which cannot shrink. It is a bug if
+            # the only cause is that time has passed. To find out, replay the scenario without the idle time.
             elif not search.play(replace(case.scenario, idles=False)).step_records[-1].errors:
                 raise report(run, Problem(len(case.equivalents), f"{text}, but only if time passes between the steps"))
         for step, obj in enumerate(case.equivalents, start=1):
@@ -133,7 +137,8 @@ class Explorer:
                 search.warnings.setdefault("rollback", f"{_BLOCKED_ROLLBACK.format(pod)} {_BLOCKED_ROLLBACK_ADVICE}")
                 return reference
             optional = set(step_record.kept)
-            # After an edit is reverted, Jobs and pods that have already finished need not run again.
+            # The last step returns to the original spec. A Job or pod that ran to completion for that spec in the first
+            # step need not run a second time, so it may be missing from the state.
             if case.scenario.name != "life" and obj == case.equivalents[-1]:
                 optional |= {name for name in run.step_records[1].kept if name.startswith(("Job/", "Pod/"))}
             if difference(created.run.step_records[1], step_record, optional):
@@ -249,9 +254,9 @@ class Explorer:
         if not step_record.errors and len(step_record.unready) <= len(usual.unready):
             return
         reason = [*map(describe_exception, step_record.errors), *step_record.unready.values()][0]
-        # Most operators reject an object with a very long name, and report the rejection in the object's status. Such a
-        # rejection alone is no reason to warn. Warn only in two cases: the CRD's maxLength allows a name of this
-        # length, or the controller's error is something other than a rejection of the name.
+        # The controller has failed on the object with the long name. Most operators reject such a name and report that
+        # in the object's status, which is no reason to warn. Warn only if the CRD has a maxLength that explicitly
+        # allows a name of this length, or if the controller's error is not a rejection of the name.
         allowed = TerminalError if limit else (TerminalError, InvalidError)
         is_rejected = all(isinstance(error, allowed) for error in step_record.errors)
         if is_rejected and (step_record.errors or not limit):
@@ -266,7 +271,11 @@ class Explorer:
         self._search.warnings.setdefault(name, f"{steps}: {text}.{advice}")
 
     def _note_rejection(self, field: str, reason: str) -> None:
-        """Record that a value of a field was rejected. If the unedited example is rejected too, record that instead."""
+        """Add the reason why an edited value of `field` was rejected to the coverage summary.
+
+        If the controller rejects the user's object even without any edit, the field is not to blame. In that case, the
+        summary gets the error for the unedited object, under the key "the example".
+        """
         for error in self._run_of(self._example).step_records[1].errors[:1]:
             field, reason = "the example", describe_exception(error)
         self._search.coverage.rejected.setdefault(field, reason[:_SHOWN])
@@ -285,7 +294,7 @@ class Explorer:
         assert created is not None
         return created.run
 
-    # Changes to the inputs, which are the initial objects other than the example
+    # Changes to the objects that the cluster contains at the start (the `objects` argument of `assert_converges`)
 
     def _change_inputs(self, base: Json, inputs: Sequence[tuple[Json, Json]], share: float) -> None:
         """Play scenarios that create `base` and then delete or edit one of the initial objects in `inputs`.
@@ -308,10 +317,11 @@ class Explorer:
                 coverage.fields += {name} - {*coverage.fields}
 
     def _check_input(self, reference: Reference, base: Json, change: Step) -> None:
-        """Fail if the controller needs a restart to notice a change to an initial object, such as a Secret.
+        """Fail if the controller needs a restart to notice a change to an object that it reads, such as a Secret.
 
-        Any other unexpected state after a change to an initial object only causes a warning. A controller may
-        legitimately read an initial object just once, or keep the children it created while that object is missing.
+        The step `change` edits or deletes that object. Any other problem with the new state only causes a warning,
+        because the controller may be correct. For example, it may read the Secret only once on purpose, or keep its
+        existing children while the Secret is missing.
         """
         search, run = self._search, reference.run
         for step in (2, 3):

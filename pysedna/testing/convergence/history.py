@@ -1,9 +1,12 @@
 """Distinguishes fields that record past events, such as `status.lastUpgrade`, from fields that are out of date.
 
-This module calls a field that records past events a *record*. Controllers keep records in the status of custom objects,
-in labels and in annotations. Suppose that such a field has one value after an object is edited, and another value if
-the object is created with the new spec from the start. If the edit left the field unchanged, the field is out of date.
-Otherwise, the field may be a record, but only the controller's author can know for sure. This module does no I/O.
+Controllers write such fields into the status of custom objects, into labels and into annotations. The names in this
+module call such a field a *record*. This module does no I/O.
+
+Suppose that one run creates an object with spec A and changes it to spec B, and another run creates the object with
+spec B directly. Suppose further that a field ends up with different values in the two runs. If the change from A to B
+did not affect the field, the controller has failed to update the field. If the change did affect the field, the field
+may describe that change on purpose, but only the controller's author can know for sure.
 """
 
 from __future__ import annotations
@@ -26,18 +29,20 @@ _OF_THE_PRESENT = (("status", "phase"), ("status", "state"), ("status", "observe
 def without_records(
     expected: StepRecord, actual: StepRecord, records: set[Path], earlier: StepRecord | None = None
 ) -> states.State:
-    """Return the state of `actual`, but take the fields that record past events from `expected`.
+    """Return the cluster state of `actual`, without the differences from `expected` that only reflect past events.
 
-    :param records: the fields that are already known to record past events.
-    :param earlier: the result of the step that preceded an edit. If this argument is given, the function also detects
-        further fields that seem to record past events, and adds them to `records`.
+    A field that describes a past event, such as `status.lastUpgrade`, gets its value from `expected`.
+
+    :param records: the fields that are already known to describe past events.
+    :param earlier: the result of an earlier step of the same run as `actual`. If it is given, a status field, label or
+        annotation that has changed since that step may also be taken to describe a past event, and added to `records`.
     """
     desired, before = dict(expected.state or ()), dict((earlier and earlier.state) or ())
 
     def is_record(name: str, keys: Path, usual: Any, value: Any) -> bool:
         path = (desired[name]["kind"], *keys)
         if states.DELETED_UID in str(value) and (name in actual.kept or path[0] == "PersistentVolumeClaim"):
-            return True  # the object was kept, and still contains the UID of its deleted owner
+            return True  # the object has outlived its owner on purpose, and this field has the deleted owner's UID
         if any(path[: len(known)] == known for known in records):
             return True
         if not _may_be_record(desired[name], keys, usual):

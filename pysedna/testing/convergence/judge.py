@@ -16,8 +16,8 @@ from pysedna.testing.convergence.scenario import ScenarioRun, StepRecord
 _CONTEXT = 8
 # After these faults, a controller may legitimately have to replace objects.
 _DISTURBANCES = ("recreate", "delete-child", "edit-child")
-# The faults listed below do not touch any pod, and do not keep the controller from seeing the changes of any step.
-# These faults are therefore no excuse for a pod that runs with an outdated ConfigMap or Secret.
+# Each of these faults affects a single write. None of them changes a pod or hides a step's changes from the controller.
+# So if a pod runs with an outdated ConfigMap or Secret after one of these faults, the controller is to blame.
 _SHORT_FAULTS = {"crash", "overtake", "rejected", "lost-response", "conflict"}
 
 
@@ -36,8 +36,8 @@ def problem_of(
 ) -> Problem | None:
     """Return the first problem that `run` has in comparison with the fault-free run `reference`, or None.
 
-    :param random: the locations of randomly generated values.
-    :param records: the fields that record past events, and are not compared.
+    :param random: the fields whose values the controller generates at random, such as a password.
+    :param records: the fields that describe past events, such as `status.lastUpgrade`. They are not compared.
     """
     names = {fault.name for fault in run.faults}
     has_other_history = any(fault.extended or fault.name == "recreate" for fault in run.faults)
@@ -48,8 +48,8 @@ def problem_of(
             return None
         if step_record.state is None or expected.state is None:
             continue
-        # If this step deleted an owner with the Orphan policy, the simulation has already checked that the children
-        # still exist. It only remains to check that the owner is gone.
+        # In this step, an owner was deleted with the Orphan policy. The module `simulation` has already checked that
+        # its children still exist, so only check that the owner is gone.
         if step_record.is_orphaned:
             stuck = _terminating(step_record) - _terminating(expected)
             return Problem(step, f"the deletion of {min(stuck)} does not end") if stuck else None
@@ -88,7 +88,8 @@ def difference(expected: StepRecord, actual: StepRecord, optional: Collection[st
 def stale_pod(step_record: StepRecord, other: StepRecord) -> str | None:
     """Return a message about a pod whose ConfigMap or Secret has changed since the pod started, or None.
 
-    A pod is only reported if its configuration is outdated in `step_record`, but not in the step record `other`.
+    `step_record` and `other` are the results of two steps. A pod is not reported if the same ConfigMap or Secret is
+    outdated for that pod in `other` as well.
     """
     for pod, source in sorted(step_record.stale - other.stale):
         return f"{pod} has started with an earlier content of {source}. A checksum in its template would restart it"
@@ -118,8 +119,8 @@ def _damage(run: ScenarioRun, reference: ScenarioRun, step: int, random: Collect
         if name in present and not may_repeat:
             return f"{name} was deleted, unlike in the run without faults, and was created again without its data"
     if mine[-1].is_restored and run.scenario.external is not None:
-        # A restore from a backup changes all UIDs. A system outside the cluster may derive its IDs from these UIDs, so
-        # generated values are allowed to change too.
+        # The check below fails if a generated value has changed. Skip that check after a restore from a backup. The
+        # restore changes all UIDs, and a system outside the cluster may derive the IDs that it generates from them.
         return None
     random = [(name, path) for name, path in random if name in present]
     for name, path in _overwritten(mine, random) - _overwritten(theirs, random):
@@ -134,8 +135,8 @@ def _deletions(step_records: Sequence[StepRecord]) -> Counter[str]:
 def _deleted_in(step_record: StepRecord) -> list[str]:
     """Return the objects that a controller deleted in a step, as "Kind/namespace/name", with one entry per deletion.
 
-    An object that no longer exists after the step is listed only once, even if it was deleted several times. A delayed
-    write may have recreated such an object, and forced the controller to delete it again.
+    A correct controller may have to delete an object twice, because a delayed write can recreate the object after the
+    first deletion. An object that no longer exists after the step is therefore listed only once.
     """
     gone = {*step_record.deleted} - dict(step_record.state or ()).keys()
     return [*gone, *(name for name in step_record.deleted if name not in gone)]

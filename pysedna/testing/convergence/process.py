@@ -181,9 +181,9 @@ class Process:
 def user_line(controller: Controller | None, error: BaseException | None = None) -> str:
     """Return the location of the line in the user's code that is running, or that raised `error`.
 
-    The result also says from where the function with that line was called, because many controllers use a single helper
-    function for all their writes. If no user code is on the stack, the result is the first line of the reconcile
-    function.
+    Many controllers send all their writes from a single helper function, so that line alone may not identify a write.
+    The result therefore includes the line that called the function. If no user code is on the stack, the result is the
+    first line of the reconcile function.
     """
     lines = []
     running = chain(traceback.walk_stack(inspect.currentframe()), awaiting_stack.get() or ())

@@ -44,9 +44,10 @@ Step = Callable[["FakeClient"], object]
 class Fault(NamedTuple):
     """A fault that is injected during one step.
 
-    Depending on the fault, `target` is a kind, an object as "Kind/namespace/name", or a number. A number identifies
-    either a write within the step, or a move (one round of changes by the cluster's own controllers). If `extended` is
-    true, the fault also lasts through the next step.
+    Depending on the fault, `target` is a kind, an object as "Kind/namespace/name", or a number. The number n usually
+    means the controller's n-th write in the step. For the fault "overlap", it means the n-th time in the step that
+    simulated controllers, such as the Deployment controller, change the cluster. If `extended` is true, the fault
+    lasts until the end of the next step.
     """
 
     name: str
@@ -131,7 +132,7 @@ class StepRecord:
     """
     errors: list[Exception] = field(default_factory=list)
     kept: set[str] = field(default_factory=set)
-    """The objects that are meant to remain even when they are no longer needed."""
+    """The objects that may remain when they are no longer needed, such as Jobs and pods that have finished."""
     shared: set[str] = field(default_factory=set)
     """The objects without an owner that seem to be shared, because they outlived all reconciled objects."""
     written_once: set[str] = field(default_factory=set)
@@ -157,7 +158,7 @@ class Raised(NamedTuple):
 
 @dataclass
 class ScenarioRun:
-    """The record of one run of a scenario.
+    """What happened when a scenario was played once.
 
     If `violation` is set, the run failed a check and ended during the last step in `step_records`.
     """

@@ -20,10 +20,10 @@ from pysedna.testing.convergence.simulation import play
 
 _COMBINED_FAULTS = 4
 _DELETIONS = ("orphan", "foreground")
-# A controller may send the same write in several steps, each time together with different other writes. Most faults are
-# injected into that write once for each such combination of writes (see the function `_context`). To save runs, the
-# faults "late-write" and "old-leader" are repeated less often. To the controller, these two faults initially look like
-# the faults "rejected" and "crash", which are already injected for every combination of writes.
+# A controller may send the same write in several steps. Most faults are injected into that write once for each step
+# that has a different set of writes (see the function `_context`). To save runs, the two faults below are injected into
+# fewer steps. Little is lost by that, because "late-write" begins like the fault "rejected", and "old-leader" begins
+# like the fault "crash". Both "rejected" and "crash" are injected into all of those steps.
 _LATE_WRITES = ("late-write", "old-leader")
 # If the controller uses `random`, the run without faults is repeated this many times to find the values that vary. The
 # number is high enough to detect even a random choice between two values.
@@ -58,7 +58,7 @@ class Search:
         self.warnings: dict[str, str] = {}
         """The warnings to issue. To avoid repeats, each is keyed by its subject: a field, check or line of code."""
         self.records: set[history.Path] = set()
-        """The fields that seem to record past events, and are therefore not compared."""
+        """The fields that seem to describe past events, such as `status.lastUpgrade`. They are not compared."""
         self.references: list[Reference] = []
         self._skip = skip
 
@@ -162,21 +162,21 @@ class Search:
             relist = [Fault("relist", first.step, owner)]
             yield from [relist, [*relist, *lags]] if lags else [relist]
         elif first.name == "delete-child":
-            # A user has deleted a child. Let two consecutive writes time out and arrive late: the write that recreates
-            # the child, and the status write that reports the failure to recreate the child. If the next reconcile
-            # succeeds without writing the status, the late status write is accepted and leaves an outdated error in
-            # the status.
+            # A user has deleted a child. Delay two consecutive writes, so that they time out and reach the server
+            # later. The first write recreates the child. The second write reports the first write's timeout in the
+            # status. This exposes a bug in a controller whose next reconcile succeeds without writing the status: the
+            # delayed status write arrives afterwards, and leaves an outdated error in the status.
             later = [each for each in possible[possible.index(first) :] if each.name == "late-write"]
             for write in later[:1]:
                 yield [write, write._replace(target=str(int(write.target) + 1))]
 
     def _ranked(self, references: Sequence[Reference]) -> list[tuple[float, Reference, Fault]]:
-        """Return all possible faults with their ranks, in the order in which they should be played.
+        """Return all possible faults with their ranks. Faults with lower ranks come first, and are played first.
 
-        The *place* of a fault is where the fault occurs, such as a particular write in the controller's code. The
-        *context* of a fault is the set of writes in the affected steps; see the function `_context`. Each fault is
-        first played once at every place, and only then repeated in other contexts. A fault gets an infinite rank if the
-        list already has a fault with the same name, place and context.
+        The same fault, such as a crash after a particular write in the controller's code, is often possible in several
+        steps. The first occurrence gets rank 0, the second gets rank 1, and so on. As a result, every fault is played
+        once before any fault is repeated. An occurrence gets an infinite rank if its step is equivalent to the step of
+        an earlier occurrence. The function `_context` decides which steps are equivalent.
         """
         contexts: defaultdict[object, set[object]] = defaultdict(set)
         ranked = []
@@ -241,8 +241,9 @@ def _context(fault: Fault, run: ScenarioRun, *, exact: bool) -> object:
 
 def _has_effect(fault: Fault, run: ScenarioRun) -> bool:
     step_record = run.step_records[fault.step]
-    # With the Orphan or Foreground policy, a deleted object still exists for a moment. A step that also recreates the
-    # object would fail, so these policies are only tried in steps that do nothing but delete.
+    # With the Orphan or Foreground policy, a deleted object continues to exist for a moment. If a step deleted an
+    # object and then created it again, the creation would fail because the name is taken. These policies are therefore
+    # only tried in steps that do nothing but delete.
     if fault.name in _DELETIONS:
         return all(line.startswith("delete ") for line in step_record.inputs)
     # A cache cannot lag if nothing of its kind changes.

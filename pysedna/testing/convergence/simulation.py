@@ -50,7 +50,7 @@ _TICK = 0.001  # the simulated duration of a reconcile, in seconds
 _RECONCILES_PER_KEY = 200  # if one key is reconciled more often than this in one step, the controller does not converge
 _RECONCILES = 5000
 _MOVE_SECONDS = 1.0
-_MOVES = 500  # the maximum number of rounds of changes by the cluster's own controllers in one step
+_MOVES = 500  # how often the simulated controllers, such as the Deployment controller, may act in one step
 _START_COST = 10  # the amount added to `ScenarioRun.cost` for each start of the controller process; a reconcile adds 1
 _MISTAKES = (ArithmeticError, AttributeError, LookupError, NameError, TypeError)
 _EXPECTED = (InformersError, TemporaryError, TerminalError, Cancelled)  # exceptions that a reconcile may normally raise
@@ -77,7 +77,8 @@ def with_watched_kinds(scenario: Scenario) -> Scenario:
     kinds = [*watched, *scenario.kinds]
     classes = dict.fromkeys(kind for kind in kinds if isinstance(kind, type) and issubclass(kind, CustomResource))
     pairs = [kind_of(kind) for kind in watched if kind_of(kind) not in served]
-    # Look only at these two variables, because a test module may also define CRDs that are meant for other tests.
+    # Take CRDs only from the variables CRD and CRDS of the module that defines `setup`. Other variables of that module
+    # may hold CRDs that are meant for other tests.
     variables = {name: getattr(scenario.setup, "__globals__", {}).get(name) for name in ("CRD", "CRDS")}
     return replace(scenario, kinds=[*map(crd, classes), *pairs, *own_crds(variables, manager), *scenario.kinds])
 
@@ -91,7 +92,7 @@ def play(
     seed: int = 0,
     silent: bool = True,
 ) -> ScenarioRun:
-    """Play the steps of a scenario with the given faults, and return the record of the run.
+    """Play the steps of a scenario with the given faults, and return what happened in each step.
 
     :param shifted: whether to use different times, UIDs, resource versions and generated names than a normal run.
     :param used: whether to play the steps once beforehand, and then delete the objects that the steps created. The
@@ -225,10 +226,10 @@ class _Simulation:
             self._run_without_overlap()
         else:
             self._work(_LAG_SECONDS)
-        # An extended fault (a fault that lasts for two steps) keeps the controller from finishing the previous step
-        # before this step begins. Such a fault must not be injected if this step depends on the previous step's result.
-        # This step has such a dependency in two cases:
-        # - This step reacts to the controller, for example by changing an object that the controller created.
+        # A fault with `extended=True` in the previous step would make this step begin before the controller has
+        # finished the previous step. Remove those faults from the list of possible faults if this step needs the
+        # previous step's result. That is so in two cases:
+        # - This step uses the controller's output, for example by changing an object that the controller created.
         # - The controller rejects this step's spec, so the children from the previous step are expected to remain.
         if world.reactions > reactions or (self._process.errors and not self._run.faults):
             for fault in [fault for fault in self._run.possible if fault.extended and fault.step == self._step - 1]:
@@ -237,9 +238,9 @@ class _Simulation:
     def _idle_time(self) -> float:
         """Return how many seconds to let pass before a step.
 
-        The result is 0 if one of the controller's timers could fire during the pauses between steps. The reason is that
-        the current run is compared with a run that only creates the example object and has no pauses. If a timer fired
-        only in the current run, the final states of the two runs would differ.
+        The state after a step is later compared with the state of another run, which creates the same object directly
+        and lets no time pass. If one of the controller's timers fired during a pause, the two states could differ for
+        that reason alone. The result is therefore 0 if a timer is due before all pauses of the scenario are over.
         """
         scenario, is_at_rest = self._scenario, self._run.step_records[-2].state is not None
         has_timer = self._process.next_due() < self._clock.now() + scenario.quiet * (len(scenario.steps) + 1)
@@ -293,8 +294,8 @@ class _Simulation:
         finally:
             self._may_overlap = False
         self._check_foreign_conditions()
-        # Inject the faults that delete or edit objects only if the controller accepts the current spec. A controller
-        # that rejects the spec cannot restore the children that it created for an earlier spec.
+        # `_disturb_objects` deletes or edits objects, and expects the controller to repair them. Skip it if the
+        # controller rejects the current spec, because the controller cannot rebuild children from a rejected spec.
         if not self._process.errors:
             self._disturb_objects()
         while self._late and self._late[0][0] <= self._step:
@@ -303,9 +304,10 @@ class _Simulation:
             with suppress(ApiError):
                 written = json.loads(self._send(request, controller)).get("metadata", {})
                 uid = written.get("annotations", {}).get(OWNER_UID)
-                # The delayed write may have created a child whose owner is gone. Only the process that sent the write
-                # knows that this child is safe to delete. To a restarted process, the child looks as if it had been
-                # restored from a backup. After a restart, we therefore delete the child as a user would have to.
+                # The delayed write may have created a child whose owner has been deleted. The controller process that
+                # sent the write would delete this child. But a restarted process cannot tell this child from a child
+                # that was restored from a backup before its owner, and keeps it. So if the process has restarted,
+                # delete the child here, as a user would have to.
                 if uid and uid not in self._world.records and controller not in self._process.controllers:
                     self._delete_kept_children(uid)
             self._settle()
@@ -324,9 +326,9 @@ class _Simulation:
 
     def _disturb_objects(self) -> None:
         world = self._world
-        # Skip the "recreate" fault, which deletes an object and creates it again, if a step has reacted to the
-        # controller, for example by writing a child's status. That step would not be repeated for the recreated object,
-        # so the resulting state would differ from the state without faults.
+        # The "recreate" fault deletes an object, creates it again, and expects the same state as before. That does not
+        # work if a step has changed something that the controller created, such as a child's status, because the step
+        # is not repeated for the new child. Skip the fault in that case.
         for record in () if world.reactions else self._primaries():
             held = "deletionTimestamp" in record.metadata or record.manifest["metadata"].get("finalizers")
             if (
@@ -361,7 +363,7 @@ class _Simulation:
             self._trace_line(f"the cluster cleans up {states.title(record.obj)}")
 
     def _move(self) -> bool:
-        """Let the cluster's own controllers and the user's `others` functions make one round of changes.
+        """Let the simulated controllers (for Deployments, Jobs, ...) and the user's `others` functions act once.
 
         Return whether anything has changed.
         """
@@ -439,7 +441,9 @@ class _Simulation:
     def _settle(self) -> None:
         self._work(self._scenario.quiet)
         while lag := self._process.connection.lag:
-            if self._expiring:  # let expired watches list again first, while the other caches are still stale
+            # If a watch has expired, let its cache list again first. The controller then works with one fresh cache
+            # while the other lagging caches are stale.
+            if self._expiring:
                 kind = self._expiring.pop(0)
                 self._trace_line(f"the watch of {kind} expires, and its cache lists again")
                 self._process.connection.expiries[kind] += 1
@@ -473,7 +477,9 @@ class _Simulation:
                 due = self._process.next_due()
                 if due > changed + (_LAG_SECONDS if self._process.connection.lag else quiet):
                     return
-                # Advance the clock in growing jumps, so that an hour of polling takes only a few reconciles.
+                # Nothing is left to do until the next timer fires, so advance the clock. The longer nothing has
+                # changed, the further the clock jumps. A controller that polls frequently thus needs only a few
+                # reconciles to get through a simulated hour.
                 self._clock.advance(max(due - now, min(now - changed, changed + quiet - now)) + _TICK)
 
     def _reconcile(self, controller: Controller, key: ObjectKey) -> None:
@@ -494,7 +500,10 @@ class _Simulation:
             self._restart()
 
     def _delete_kept_children(self, owner_uid: str) -> None:
-        """Act as a user, and delete the children that `apply_children` kept as a precaution for a deleted owner."""
+        """Delete the remaining children of a deleted owner, as a user would.
+
+        `apply_children` keeps such children if it cannot be sure that they should be deleted with their owner.
+        """
         for record in [*self._world.records.values()]:
             is_child = record.metadata.get("annotations", {}).get(OWNER_UID) == owner_uid
             if is_child and not record.owned and self._world.has(record) and not survey.outlives(record):
@@ -562,9 +571,9 @@ class _Simulation:
         number = self._announce(self._controller, _describe(request))
         if self._inject("rejected", number):
             raise ServiceUnavailableError("the server is shutting down")
-        # The "old-leader" fault stalls the leader during this write, while another replica takes over. Simulate the
-        # takeover as a crash and restart. A crash has the same effect as a takeover, because a leader that has lost its
-        # lease sends no further requests.
+        # In the "old-leader" fault, the leader stalls during this write, and another replica takes over. A leader that
+        # has lost its lease sends no further requests, just like a crashed process. So simulate the takeover by
+        # delaying the write, crashing the process, and starting a new process.
         if self._inject("old-leader", number):
             self._delay(request, min(self._step + 1, len(self._scenario.steps)))
             raise Crash

@@ -37,7 +37,7 @@ _METADATA = ("name", "namespace", "labels", "annotations", "ownerReferences", "f
 _UNORDERED = ("conditions", "finalizers", "ownerReferences")
 _OF_THE_CLUSTER = ("Service.spec.clusterIP*", "Service.spec.*[nN]odePort", "StatefulSet.status.currentRe*", "Event")
 # When a StatefulSet's volume grows, only its PersistentVolumeClaims are enlarged. The stored volumeClaimTemplate keeps
-# the size that it was created with.
+# the size that it was created with, so this field can differ between two runs that end with the same spec.
 _TEMPLATE_SIZE = "StatefulSet.spec.volumeClaimTemplates.spec.resources.requests.storage"
 
 
@@ -154,7 +154,8 @@ def _common(first: Any, second: Any) -> Any:
     if isinstance(first, list) and isinstance(second, list):
         if len(first) != len(second):
             return first
-        # The controller may have sorted the list, so a random item can be at any position. Use wildcards for all items.
+        # A list of plain values may contain a random item. If the controller sorts the list, the random item can shift
+        # all other items to different positions. So replace every item with a wildcard.
         if not all(isinstance(item, dict) for item in first):
             return [ANY] * len(first)
         return [*map(_common, first, second)]

@@ -16,7 +16,10 @@ from pysedna.testing.convergence.world import Record, World
 
 
 def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> None:
-    """Fill in the fields of a step record that describe the converged cluster, such as `kept`, `ready` and `stale`."""
+    """Inspect the cluster after it has converged, and store the findings in `step_record`.
+
+    The findings include which objects are ready, which are kept on purpose, and which pods use outdated configuration.
+    """
     objects = world.objects()
     volumes = [volume for obj in objects if obj["kind"] == "Pod" for volume in obj["spec"].get("volumes", ())]
     mounted = {volume.get("persistentVolumeClaim", {}).get("claimName") for volume in volumes}
@@ -27,8 +30,8 @@ def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> No
         if obj["kind"] == "PersistentVolumeClaim":
             is_kept = record.key.name not in mounted
         else:
-            # If an object has no owner, and neither the tested controllers nor the user created it, then some other
-            # controller must have created it.
+            # An object is "loose" if it never had an owner, and neither the user nor a controller under test created
+            # it. Some other controller must have created such an object, so it counts as kept on purpose.
             is_loose = not (record.creator or record.manifest or record.owned)
             is_kept = is_loose or workloads.has_finished(obj) or _retention(record) is not Retention.PRUNE
         if is_kept or title in step_record.shared:
@@ -40,7 +43,7 @@ def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> No
             if (state := readiness(obj)).ready:
                 step_record.ready.add(title)
             elif obj.get("status", {}).get("observedGeneration", 0) >= 0 and state.state == "InProgress":
-                step_record.unready[title] = state.message  # -1 is the default for a status that was never written
+                step_record.unready[title] = state.message  # observedGeneration is -1 if the status was never written
     step_record.stale = set(world.stale_pods())
     step_record.blocking = {
         states.title(pod): workloads.is_unschedulable(pod) for pod in workloads.blocking_pods(objects)

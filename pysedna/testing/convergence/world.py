@@ -1,4 +1,4 @@
-"""The cluster of one run: an API server, the built-in controllers, a clock, and a record of who made each object."""
+"""`World`: the simulated cluster of a convergence test, with an API server, built-in controllers and a clock."""
 
 from __future__ import annotations
 
@@ -60,13 +60,13 @@ class Record:
     owned: bool
     """Whether the object has ever had an owner."""
     manifest: Json
-    """The fields that the scenario's steps have written to the object."""
+    """The fields of the object that the test has written, as opposed to those that a controller has written."""
     request: bytes = b"{}"
     """The body of the request with which a controller created the object."""
     created_in_step: int = 0
-    """The number of step records that existed when the object was created."""
+    """How many steps of the test had been recorded when the object was created."""
     applier: str = ""
-    """The field manager that a step used to write the object with server-side apply, if any."""
+    """The field manager with which the test wrote the object by server-side apply; "" if the test never applied it."""
     repeatable: bool = True
     """Whether the object can be restored by creating it again.
 
@@ -97,7 +97,7 @@ class Record:
 
     @property
     def has_foreign_condition(self) -> bool:
-        """Whether the object has the condition that `World.set_foreign_condition` adds."""
+        """Whether the status has the condition that `World.set_foreign_condition` adds to mimic another controller."""
         return any(each.get("type") == _FOREIGN["type"] for each in self.conditions)
 
     def edit(self) -> Json | None:
@@ -124,13 +124,14 @@ class World:
         self.client = FakeClient(*scenario.objects, kinds=scenario.kinds, clock=clock)
         self.server = backend_of(self.client)
         self.records: dict[str, Record] = {}
-        """The record of each existing object by UID, in the order of creation."""
+        """Each existing object and who created it, as {UID: `Record`}, in the order of creation."""
         self.deleted_kinds: set[tuple[str, str]] = set()
         """The kinds of the objects that the user has deleted."""
         self.reactions = 0
-        """How often the scenario's steps have acted like a controller.
+        """How many of the test's own writes may depend on what the controller under test did before.
 
-        A step does so when it writes a status, or changes an object that a controller created.
+        A write counts if it changes a status, changes an object that a controller created, or deletes an object with
+        the Orphan policy.
         """
         self.writer: tuple[Controller | None, bytes] = (None, b"")
         """The controller whose request is being served, and the body of that request."""
@@ -161,8 +162,9 @@ class World:
         old, record.obj = record.obj, obj
         self._step_records[-1].versions.append(obj)
         deleted = event.type == "DELETED" or "deletionTimestamp" in metadata
-        # If a create request with `generateName` times out but arrives later, the controller's retry has already made
-        # a second object. The controller is right to delete the duplicate, so do not record that deletion.
+        # A create request with `generateName` can time out on the client, and reach the server later. The controller
+        # retries in the meantime, so two objects with different names are created. The controller is right to delete
+        # the duplicate, so leave that deletion out of the step's list of deleted objects.
         may_be_duplicate = (
             record.creator and "generateName" in metadata and record.created_in_step == len(self._step_records)
         )
@@ -173,8 +175,8 @@ class World:
         if self._inputs is not None:
             self._inputs.append(f"{'delete' if deleted else 'change' if old else 'create'} {title(obj)}")
             self.reactions += bool(record.creator or (old and old.get("status") != obj.get("status")))
-            # Also count a deletion with the Orphan policy as a reaction to the controller. The result of such a
-            # deletion depends on which children the controller has created by that moment.
+            # A deletion with the Orphan policy leaves behind the children that exist at that moment. Its result depends
+            # on how many children the controller has created so far, so the deletion counts in `reactions`.
             self.reactions += "orphan" in (metadata.get("finalizers") or ())
             record.manifest = _with_changes(record.manifest, old, obj)
             manager = self.server.actions[-1].query.get("fieldManager") if self.server.actions else None
@@ -210,7 +212,7 @@ class World:
         return [record.obj for record in self.records.values()]
 
     def next_moves(self) -> list[workloads.Move]:
-        """Return the requests that the cluster's own controllers would send next."""
+        """Return the requests that the simulated built-in controllers, such as the Job controller, would send next."""
         objects = self.objects()
         moves = workloads.moves(objects, rfc3339(time.time())) if self._scenario.workloads else ()
         return [*workloads.terminations(objects), *moves]
@@ -285,8 +287,8 @@ class World:
         resource = self.client.resource(record.kind)
         manifest = _without_selector(record.manifest | {"metadata": metadata})
         with self.as_user([]):
-            # If the user applied the object, apply it again. After a plain create, the user's next server-side apply
-            # would get a field ownership conflict.
+            # Recreate the object with server-side apply if the user wrote it that way. A plain create would give the
+            # fields a different owner, and the user's next apply that changes those fields would fail with a conflict.
             if record.applier:
                 resource.apply(manifest, field_manager=record.applier)
             else:
@@ -297,9 +299,11 @@ class World:
         return record.metadata["uid"] in self.records and "deletionTimestamp" not in record.metadata
 
     def children(self, owner: Record | None = None) -> list[Record]:
-        """Return the children that a controller should be able to restore, optionally only for one owner.
+        """Return the children that a controller is expected to recreate if they are deleted.
 
-        A child qualifies if a controller created it for an owner, and the scenario's steps have not changed it.
+        These are the objects that a controller created for an owner, and that the test has not changed since.
+
+        :param owner: return only the children of this owner
         """
         uids = self.records.keys() if owner is None else {owner.metadata["uid"]}
         return [

@@ -414,7 +414,7 @@ class FakeStream(WatchStream):
             while not self._ready and not self._ended:
                 try:
                     self._ready.extend(self._watch.poll())
-                except ApiError as error:  # the resource version that the stream has reached was compacted
+                except ApiError as error:  # the store has discarded events that this stream has not read yet
                     error.verb = "watch"
                     self.end(error)
                     break

@@ -159,7 +159,7 @@ def backend_of(client: FakeClient) -> FakeBackend:
 
 
 def _served(kind: Any) -> tuple[str, str] | Mapping[str, Any]:
-    """Return an item of ``kinds`` as an (api_version, kind) pair, or as the fields of a CustomResourceDefinition."""
+    """Convert an item of `FakeClient`'s ``kinds`` to an (api_version, kind) pair or a CustomResourceDefinition dict."""
     return kind_of(kind) if KIND_RULE.accepts(kind) else as_mapping(kind)
 
 

@@ -24,7 +24,9 @@ if TYPE_CHECKING:
     from pysedna.cli.operator.manifests.options import Options
 
 DEFAULT_FOLDER = "manifests"
-_MAX_ANNOTATION_BYTES = 256 * 1024  # a larger CRD needs --server-side: client-side apply copies it into an annotation
+# Client-side `kubectl apply` copies each object into an annotation, and annotations are limited to this size. A larger
+# CRD must therefore be applied with --server-side.
+_MAX_ANNOTATION_BYTES = 256 * 1024
 _FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CERTIFICATE-----")
 
@@ -106,8 +108,9 @@ def command(controller: ModuleLocation, output: Path | None, check: bool, **valu
     if not differences:
         click.echo(f"{target} is up to date")
         return
-    # Print the `kubectl delete` commands before the install command, so that the user runs them first. Otherwise an old
-    # and a new Deployment would reconcile the same objects at the same time.
+    # `kubectl apply` does not delete objects that the new manifests no longer contain, such as a renamed Deployment.
+    # The old Deployment must be deleted before the new one is installed, or both would reconcile the same objects. So
+    # print the `kubectl delete` commands before the install command.
     if commands := leftovers(before, desired):
         heading = "if the previous version is installed, first delete what is no longer needed:"
         click.echo("\n  ".join([heading, *commands]))
@@ -161,8 +164,9 @@ def _options(controller: ModuleLocation, target: Path, given: Mapping[str, Any])
     try:
         return msgspec.convert(values, Options)
     except msgspec.ValidationError as error:
-        # The errors that `Options` raises itself start with an option's name. Any other error is about an unknown key
-        # or a wrong type, and these mistakes can only come from options.yaml.
+        # An error from our own validation in `Options` starts with the option's name, such as "--name". Any other
+        # error comes from msgspec, which has found an unknown key or a wrong type. Only options.yaml can contain such
+        # mistakes, so put the path of that file in front of the message.
         raise click.UsageError(str(error) if str(error).startswith("--") else f"{path}: {error}") from error
 
 

@@ -43,9 +43,9 @@ def declarations_of(module: ControllerModule, options: Options) -> Declarations:
 def crds_of(module: ControllerModule, name: str) -> list[Json]:
     """Return the CRDs that the controller module defines.
 
-    The module's `setup` function might need a cluster, so this function avoids calling it. `setup` is called only if
-    the module has CRDs outside its variable `CRD`. Such a CRD might be a child object that a reconciler creates at run
-    time, instead of a CRD to install with the operator. Only calling `setup` can tell these two cases apart.
+    The module's `setup` function might need a cluster, so we avoid calling it if all CRDs are in the module's variable
+    `CRD`. A CRD in any other variable has one of two purposes. Either it is to be installed with the operator, or a
+    reconciler creates it at run time as a child object. To find out which, we have to call `setup`.
     """
     manager = offline_manager(name)
     if "setup" in module.variables and own_crds(module.variables, manager) != crds_in(module.variables.get("CRD")):
@@ -91,7 +91,7 @@ def _warn_of_missing_crds(manager: Manager, crds: Sequence[Json]) -> None:
 
 
 def _check_split_by_namespace(manager: Manager, resources: Resources) -> None:
-    """Raise Failure if a controller would reconcile the same objects in each of the per-namespace Deployments."""
+    """Raise Failure if, with --per-namespace, several Deployments would reconcile the same objects."""
     for controller in manager.controllers():
         follows_manager = resources[controller.kind].namespaced and controller.cache.options.namespaces is None
         if controller.needs_leadership and not follows_manager:

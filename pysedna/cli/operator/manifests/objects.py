@@ -129,9 +129,9 @@ def leftovers(before: Mapping[str, str], after: Mapping[str, str]) -> list[str]:
 def removal_recipes(declared: Declarations, options: Options, folder: str) -> list[str]:
     """Return instructions for uninstalling the operator and for deleting a managed namespace.
 
-    If custom objects have finalizers, deleting the manifests or a namespace directly would hang. Such a deletion also
-    removes the operator or its Role, and then nothing removes the finalizers. The instructions therefore delete the
-    custom objects first.
+    Deleting the manifests removes the operator, and deleting a namespace removes the operator's Role in it. In both
+    cases, the operator can no longer remove its finalizers from the custom objects, so the deletion hangs. To avoid
+    this, the instructions tell the user to delete the custom objects first.
 
     :param folder: the path of the folder with the manifests, quoted for a shell
     """
@@ -188,8 +188,8 @@ def _deployment(instance: Instance, declared: Declarations, options: Options) ->
     spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
     pod: Json = {
         "serviceAccountName": options.name,
-        # The grace period covers the preStop hook, 30 s in which the workers finish their reconciles, and the sending
-        # of the last Kubernetes events.
+        # The grace period must be long enough for three steps of the shutdown: the preStop hook, up to 30 seconds for
+        # the workers to finish their reconciles, and sending the last Kubernetes events.
         "terminationGracePeriodSeconds": 45,
         "securityContext": {"runAsNonRoot": True, "runAsUser": 65532, "seccompProfile": {"type": "RuntimeDefault"}},
         "topologySpreadConstraints": [{**spread, "labelSelector": {"matchLabels": labels}}],
@@ -203,7 +203,8 @@ def _deployment(instance: Instance, declared: Declarations, options: Options) ->
         "kind": "Deployment",
         "metadata": {"name": instance.name, "namespace": options.home, "labels": labels},
         "spec": {
-            # A sharded Deployment omits `replicas`. Otherwise each `kubectl apply` would undo `kubectl scale`.
+            # Users resize a sharded Deployment with `kubectl scale`. Omit its `replicas`, so that a later
+            # `kubectl apply` does not reset the size.
             **({} if options.sharded else {"replicas": 2}),
             "selector": {"matchLabels": labels},
             "template": {"metadata": {"labels": labels}, "spec": pod},
@@ -212,8 +213,9 @@ def _deployment(instance: Instance, declared: Declarations, options: Options) ->
 
 
 def _container(instance: Instance, declared: Declarations, options: Options) -> Json:
-    # A cache might need the conversion webhook in order to sync, but the webhook's Service routes only to ready pods.
-    # To avoid a deadlock, the readiness probe does not wait for the caches if the controller has conversions.
+    # Normally the pod is ready only when its caches have synced. With a conversion webhook, this could deadlock: the
+    # API server may have to call the webhook to list the objects for a cache, but the webhook's Service routes only to
+    # ready pods. So if the controller has a conversion webhook, use a readiness probe that ignores the caches.
     ready = "/readyz/webhooks" if declared.conversions else "/readyz"
     container: Json = {
         "name": "controller",
@@ -263,9 +265,10 @@ def _service(options: Options) -> Json:
 def _certificates(options: Options) -> Iterator[Json]:
     """Yield the objects that make cert-manager issue the certificate of the Service.
 
-    The certificate is signed by a dedicated CA, so that the caBundle stays valid when the certificate is renewed. With
-    a self-signed certificate, each renewal would change the caBundle, and webhook calls would fail until the kubelet
-    had updated the certificate in the pod's volume.
+    The API server verifies the webhook's certificate against the caBundle in the webhook configuration. A self-signed
+    certificate is its own caBundle, so a renewal would change the caBundle while the pod is still serving the old
+    certificate. Webhook calls would fail until the kubelet had updated the pod's volume. We therefore have a dedicated
+    CA sign the certificate, so that a renewal does not change the caBundle.
     """
 
     def manifest(kind: str, name: str, **spec: object) -> Json:

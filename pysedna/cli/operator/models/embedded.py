@@ -12,7 +12,8 @@ from lightkube.models import batch_v1, core_v1, meta_v1
 
 from informers import Json
 
-# This list omits types that have only a few generically named fields, because unrelated objects would match them.
+# The built-in types that we look for in a schema. Types that have only a few fields with generic names are left out,
+# because we would mistake unrelated objects for them.
 _CANDIDATES: tuple[type[msgspec.Struct], ...] = (
     core_v1.PodTemplateSpec,
     core_v1.PodSpec,
@@ -37,7 +38,8 @@ _CANDIDATES: tuple[type[msgspec.Struct], ...] = (
     batch_v1.JobSpec,
     meta_v1.LabelSelector,
 )
-# The field names below are too generic to identify a type. An HTTP header has a name and a value, but is not an EnvVar.
+# A schema that has only the following generic fields is never taken for a built-in type. For example, an HTTP header
+# has the fields "name" and "value", but is not an EnvVar.
 _COMMON = {"key", "name", "operator", "value"}
 _SCALARS = {"string": str, "integer": int, "boolean": bool, "number": float}
 
@@ -52,7 +54,8 @@ def built_in_class(schema: Json) -> type | None:
 
 def _resembles(schema: Json, cls: type) -> bool:
     fields, properties = _fields(cls), schema.get("properties") or {}
-    if "spec" in fields:  # recognize a type like a pod template by its spec alone: the schema may omit the metadata
+    # If the type wraps a spec, as a pod template does, compare only the spec. A CRD may omit the type's metadata.
+    if "spec" in fields:
         return _resembles(properties.get("spec", {}), _members(fields["spec"].type)[0])
     return 2 * len(properties) > len(fields) and not properties.keys() <= _COMMON
 
@@ -60,7 +63,9 @@ def _resembles(schema: Json, cls: type) -> bool:
 def _fits(schema: Json, hint: Any) -> bool:
     members = _members(hint)
     if schema.get("x-kubernetes-int-or-string"):
-        return str in members  # lightkube declares a quantity as str, and Go clients always write quantities as strings
+        # An int-or-string field may be a quantity, which lightkube declares as str. That type is good enough, because
+        # Go clients always write quantities as strings.
+        return str in members
     first = members[0]
     if get_origin(first) is list:
         return schema.get("type") == "array" and _fits(schema.get("items", {}), get_args(first)[0])

@@ -23,8 +23,8 @@ from pysedna.cli.operator.models.embedded import built_in_class
 _OPEN = "x-kubernetes-preserve-unknown-fields"
 _IMPORTED = {"Annotated", "Any", "CustomResource", "Literal", "Meta", "Struct", "UnsetType"}
 _WORD = re.compile(r"[A-Z]{2,}s(?![a-z])|IPv\d|[A-Z]+\d*(?![a-z])|[A-Z]?[a-z]+\d*|\d+")
-# A generated field must not have one of the names below. Such a field would shadow a type or function that later fields
-# of the same class use.
+# A generated field must not have one of the names below. For example, a field named `list` would shadow the built-in
+# type in the class body, and break the annotation `list[str]` of a later field.
 _HIDDEN = {"bool", "dict", "field", "float", "int", "list", "str"}
 _SINGULARS = (("ies$", "y"), ("(ss|ch|sh|x|tus|lias)es$", r"\1"), ("(?<!s|u|i)(?<!lia)(?<!Tl|Dn)s$", ""))
 
@@ -70,7 +70,8 @@ def _root(schema: Json) -> Json:
         properties = {"spec": {"type": "object"}, "status": {"type": "object"}} | properties
     for name in ("apiVersion", "kind", "metadata"):
         properties.pop(name, None)
-    if "status" in properties:  # no status field can be required, because a reconcile starts with an empty status
+    # A new object has no status, so its first reconcile starts with an empty one. Make all status fields optional.
+    if "status" in properties:
         properties["status"] = {**properties["status"], "required": []}
     return {**schema, "properties": properties}
 
@@ -147,8 +148,8 @@ class _Classes:
 def _names(path: tuple[str, ...]) -> list[str]:
     """Return the possible names for the class of a field, shortest first.
 
-    `path` lists the kind, the field's parents and the field itself. Each class name ends with the name of the field.
-    Longer class names put more and more of the preceding elements of `path` in front.
+    `path` lists the kind, the field's parents and the field itself. For ("Backup", "Spec", "Storage", "Bucket"), the
+    names include "Bucket", "StorageBucket" and "BackupStorageBucket".
     """
     kind, *steps = path
     inner = [step for step in steps[:-1] if step != "Spec"] + steps[-1:]

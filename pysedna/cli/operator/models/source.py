@@ -99,7 +99,8 @@ def _complete(text: str, kind: str, api_version: str) -> str:
     def complete(match: re.Match[str]) -> str:
         fields = _STATUS.sub(r"    status: \1\2 = field(default_factory=\1)", match[2])
         docstring = f"{match[1].rstrip()}\n\n" if match[1] else ""
-        # `rename={}` turns off the inherited camelCase renaming, which would alter names that contain an underscore.
+        # `CustomResource` converts field names to camelCase for JSON, which is wrong if the CRD's own name for a field
+        # contains an underscore. `rename={}` turns that conversion off.
         rename = ", rename={}" if re.search(r"^    \w+_\w+: ", fields, re.MULTILINE) else ""
         head = f"class {kind}(CustomResource, omit_defaults=True{rename}):"
         return f'{head}\n{docstring}    api_version = "{api_version}"\n{fields}'

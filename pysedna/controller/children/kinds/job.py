@@ -1,9 +1,12 @@
 """`JobRules`: keeps a completed Job from running again after it has been deleted.
 
-An annotation of the owner, the *record*, lists the Jobs that have completed. A Job with ttlSecondsAfterFinished could
-finish and disappear while the operator is down, and we would run it again. So we create the Job without its TTL, and
-set the TTL only after the record lists the Job. A failed Job is not recorded. It stays in the cluster, and the user
-can delete it to have it run again.
+An annotation of the owner lists the Jobs that have completed, and we never create a listed Job again.
+
+A Job with ttlSecondsAfterFinished could finish and be deleted while the operator is down. The annotation would not list
+that Job, so we would run it a second time. To prevent this, we create the Job without its TTL, and set the TTL only
+after the annotation lists the Job.
+
+A failed Job is not listed. It stays in the cluster, and the user can delete it to have it run again.
 """
 
 from __future__ import annotations

@@ -42,7 +42,7 @@ class KindRules:
     applying the manifest would undo that change. For most kinds, undoing such a change does little harm.
     """
     record_prefix: ClassVar[str] = ""
-    """The prefix of the owner annotation in which this kind keeps its state (its *record*), or "" if it keeps none.
+    """The prefix of the owner annotation in which this kind keeps its state, or "" if it keeps no state.
 
     The name of the annotation is this prefix followed by the name of the reconciler.
     """
@@ -110,7 +110,7 @@ class KindRules:
         """
         return child.read
 
-    # The record: state that a kind keeps in an annotation of the owner
+    # State that a kind keeps in an annotation of the owner
 
     def after_apply(self, outcomes: Collection[Outcome], *, is_complete: bool) -> None:
         """Update this kind's annotation on the owner after a call of `Context.apply_children`.

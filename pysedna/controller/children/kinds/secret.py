@@ -64,8 +64,8 @@ class SecretRules(KindRules):
         data, present = dict(child.manifest["data"]), _data(stored)
         if child.read or not child.owns.update or not stored.get("immutable") or data.items() <= present.items():
             return child
-        # A webhook may generate a random value. So send two dry runs. If their results differ for a key of the Secret,
-        # keep the stored value of that key.
+        # A mutating webhook may write a random value into the Secret, which never equals the stored value. To detect
+        # this, send two dry runs. If they return different values for a key, keep the stored value of that key.
         first, second = self._admitted_data(child), self._admitted_data(child)
         for name in data.keys() & present.keys():
             if first.get(name) == present[name] or first.get(name) != second.get(name):
@@ -83,9 +83,9 @@ class SecretRules(KindRules):
         for key, secret in generated.items():
             if secret is None:
                 continue
-            # A Secret restored from a backup also has a new uid, but it has its old values and needs no warning. Warn
-            # before recording the new uid in the owner's annotation. If the operator crashes between the two steps, the
-            # warning is then repeated instead of lost.
+            # A new uid means that the Secret was recreated, either by us or from a backup. Warn only if we recreated
+            # it, because a Secret from a backup has its old values. Warn before saving the new uid in the owner's
+            # annotation, so that a crash between these two steps cannot lose the warning.
             has_new_uid = uids.get(key, secret.uid) != secret.uid
             if has_new_uid and fields.was_created_by(secret.to_dict(), self._owner.engine.name):
                 self._owner.warn("SecretRecreated", _RECREATED.format(ChildId.of(secret)))

@@ -47,9 +47,10 @@ def deployment(
 def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
     """Return the live Deployment, updated to match the desired Deployment.
 
-    The number of replicas is always updated. The template and the strategy are updated in only two cases: the spec hash
-    differs, or the pods must stop mounting the node's model cache. The selector is immutable, so it is kept. Whatever
-    other clients have added outside the template is kept too.
+    The number of replicas is always updated. The template and the strategy are updated in only two cases. One is that
+    the worker's spec has changed, so that the two Deployments have different spec hashes. The other is that a policy
+    rejects the live Deployment's pods for mounting the node's model cache. The selector is immutable, so it is kept.
+    Whatever other clients have added outside the template is kept too.
     """
     desired_metadata, count = desired["metadata"], desired["spec"].get("replicas", replicas(live))
     is_current = template_hash(live, kind) == desired_metadata["labels"][labels.hash_label(kind)]
@@ -78,9 +79,10 @@ def _has_lost_its_cache(live: Object, desired: Mapping[str, Any]) -> bool:
 
 
 def adopt(live: Object, job: Job[Any], *, spec_hash: str, recreate: bool) -> dict[str, Any]:
-    """Return a copy of a Deployment from Sedna's Global Manager, with our spec hash added as an annotation.
+    """Return a copy of a Deployment that Sedna's Global Manager created, with `spec_hash` added as an annotation.
 
-    We normally put the hash in a label of the pod template, but adding that label would restart the pods.
+    The hash shows which version of the worker's spec the Deployment runs. In the Deployments that we create, the hash
+    is a label of the pod template. Adding that label to an existing Deployment would restart its pods.
     """
     result: dict[str, Any] = live.to_dict()
     added = {labels.GENERATION: str(job.generation), labels.ADOPTED: spec_hash}
@@ -98,10 +100,10 @@ def is_recreated(deployment: Mapping[str, Any]) -> bool:
 def _as_new_revision(template: Mapping[str, Any], live: Object) -> dict[str, Any]:
     """Return the template with an annotation that makes it differ from all earlier templates of this Deployment.
 
-    When a Deployment returns to an earlier template, it scales up the old ReplicaSet of that template. The Deployment
-    does not wait for the previous pods of that ReplicaSet, which may still be terminating. So if the spec is changed
-    and then changed back, two copies of a worker could run at once. The annotation prevents that by forcing a new
-    ReplicaSet.
+    Suppose that a template is changed from A to B, and quickly back to A. The Deployment reuses the ReplicaSet of A,
+    whose old pod may still be terminating. Even with the strategy Recreate, a Deployment waits only for the pods of its
+    other ReplicaSets, so two copies of the worker would run at once. With the annotation, the Deployment creates a new
+    ReplicaSet, and waits for the old pod.
     """
     metadata = template["metadata"]
     annotations = {**(metadata.get("annotations") or {}), labels.ROLL: str(live.generation)}
@@ -111,8 +113,9 @@ def _as_new_revision(template: Mapping[str, Any], live: Object) -> dict[str, Any
 def template_hash(live: Object, kind: str) -> str:
     """Return the spec hash of a Deployment, or an empty string if it has none.
 
-    The hash is read from the labels of the pod template, so a manual rollback also restores the earlier hash. If the
-    template has no such label, the hash is read from the annotation that `adopt` has set.
+    The hash is read from the labels of the pod template, so `kubectl rollout undo` restores the earlier hash along with
+    the template. A Deployment that Sedna's Global Manager created has no such label. Its hash is read from the
+    annotation that the function `adopt` has set.
     """
     metadata = ((live.get("spec") or {}).get("template") or {}).get("metadata") or {}
     return str((metadata.get("labels") or {}).get(labels.hash_label(kind)) or live.annotations.get(labels.ADOPTED, ""))

@@ -2,8 +2,9 @@
 
 A download container needs no more privileges or resources than the worker. It has the worker's user and security
 restrictions, so any policy that admits the worker also admits the download. The download container also has the
-worker's CPU and memory requests and limits. An init container runs before the other containers, so these requests
-reserve nothing extra on the node. The pod keeps its QoS class, and fits the same quotas and LimitRanges.
+worker's CPU and memory requests and limits. Kubernetes takes the maximum, not the sum, of the requests of an init
+container and of the regular containers. So the download reserves nothing extra on the node. The pod keeps its QoS
+class, and fits the same quotas and LimitRanges.
 """
 
 from __future__ import annotations
@@ -48,8 +49,8 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: st
         context["capabilities"] = {"drop": dropped}
     effective = {**_field(pod_spec, "securityContext"), **context}
     if effective.get("runAsNonRoot") and effective.get("runAsUser") is None:
-        # The pod requires a non-root user but names no user ID, so it relies on the user that the worker's image sets.
-        # The download images run as root by default, and the kubelet would reject them without an explicit user ID.
+        # The pod requires a non-root user but names no user ID, so the kubelet checks the default user of each image.
+        # The default user of the download images is root. Set a non-root user ID, so that the container can start.
         context["runAsUser"] = _NOBODY
     resources = {
         part: amounts

@@ -1,8 +1,8 @@
 """Builds the init containers that run `pysedna.sedna.hub` for `hf://` URLs, and interprets their statuses.
 
 Each model has its own init container. Only that container gets the token for the hub and mounts the model cache. The
-cache is a directory on the node, and each namespace has its own cache. The caches are below a system directory that pod
-templates are not allowed to mount, so a template cannot mount the cache of another namespace.
+cache is a directory on the node, and each namespace has its own cache. All caches are below a system directory that
+users may not mount in their pod templates. So a user cannot read or change the cache of another namespace.
 """
 
 from __future__ import annotations

@@ -16,8 +16,8 @@ from pysedna.sedna.jobs.children.environment import Variable, merge_variables
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.storage import Storage
 
-# These annotations are not copied from the template to the pod. With either annotation, the pod would never be
-# replaced, and it would not be deleted with its job.
+# These annotations tell `apply_children` to keep a child instead of deleting it. A worker's pod must be replaceable and
+# must be deleted with its job, so the annotations are not copied from the template to the pod.
 _KEEP = ("pysedna.io/keep", "helm.sh/resource-policy")
 
 

@@ -50,12 +50,13 @@ class Worker:
     :param exclusive: stop the worker before its replacement starts, for example because both would read one camera.
     :param at_edge: send the job to the local controller on the worker's node. `at_edge` implies `exclusive`.
     :param host_network: use the network of the node, whatever the template says.
-    :param independent: do not replace this worker's pod when another worker of the job changes.
+    :param independent: keep this worker's pod when another worker of the job changes. By default, a change to one
+        worker replaces the pods of all workers.
     :param must_succeed: the job is complete when all workers that have this flag have succeeded.
     :param adoptable: whether to keep this worker's existing pod if Sedna's Global Manager has started that pod.
-    :param shape: any additional values from the spec. When these values change, the worker is replaced. A change of
-        the template or of the inputs always replaces the worker. A change of `environment` does not, so that a new
-        version of the manager can set different variables without restarting workers.
+    :param shape: values from the job's spec whose change must replace the worker. The template and the inputs need not
+        be listed, because a change to them always replaces the worker. A change of `environment` alone does not replace
+        the worker, so that a new version of the manager can set different variables without restarting workers.
     :param autoscaling: the limits of a HorizontalPodAutoscaler for the worker's Deployment.
     """
 

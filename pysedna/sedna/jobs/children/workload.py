@@ -76,9 +76,10 @@ def child_names(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKind
 def workloads_of(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKind) -> list[Workload]:
     """Return the pods or Deployments that run the workers.
 
-    A worker is replaced when its spec hash changes. Each Deployment has its own spec hash, so a change to one worker
-    does not restart the other workers. Workers that run as plain pods share one spec hash, so a change to one worker
-    replaces all of them. As an exception, the pod of an `independent` worker has its own hash.
+    Each result has a hash of the relevant parts of the job's spec, and is replaced when that hash changes. The hash of
+    a Deployment covers only its own worker, so a change to one worker does not restart the others. Workers that run as
+    plain pods share one hash, so a change to one worker replaces all of them. As an exception, the pod of an
+    `independent` worker has its own hash.
     """
     restart_policy = "OnFailure" if kind == POD else None
     templates = [

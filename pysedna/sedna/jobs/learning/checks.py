@@ -38,8 +38,9 @@ def check_references(job: Job[Any], workers: Sequence[Worker], found: ResolvedRe
     spec: LearningSpec = job.spec
     if problem := check_exist(inputs_of(workers), found):
         return problem
-    # Check the host paths of all Models and Datasets, even if no worker mounts them. The local controller reads and
-    # writes these paths itself, and it has access to all files on its node. A job could otherwise reach any file.
+    # The local controller reads and writes the host paths of Models and Datasets itself, and it has access to all files
+    # on its node. A job could misuse the local controller to reach any of these files. To prevent that, check the host
+    # path of every Model and Dataset, even if no worker mounts the path.
     for kind, objects in (("Dataset", found.datasets), ("Model", found.models)):
         for name, obj in objects.items():
             if not isinstance(obj, Problem) and (rejection := found.host_paths.check_url(obj.spec.url)):
@@ -107,8 +108,9 @@ def check_upload(job: Job[Any], found: ResolvedReferences) -> Problem | None:
 def check_results(job: Job[Any], found: ResolvedReferences) -> str:
     """Return why the training or evaluation result of the current round is unusable, or "" if all results are usable.
 
-    The result of a finished stage is checked again in the later stages of the round. This is needed because a different
-    manager may have accepted an unusable result and moved the job to the next stage.
+    The results of all finished stages are checked, not only the newest result. For example, the training result is
+    checked in the stage Eval too. The reason is that a previous manager may have accepted an unusable training result
+    and moved the job to Eval.
     """
     stage, type = state(job.conditions)
     if type == stages.FAILED or (stage, type) == (stages.DEPLOY, stages.COMPLETED):

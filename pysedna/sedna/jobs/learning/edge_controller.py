@@ -5,9 +5,9 @@ the job with its Dataset and its Models. The local controllers on the nodes of o
 EdgeSink delivers objects to nodes. To *claim* an object for a node means to tell the EdgeSink that the node must have
 the object.
 
-The timeout for a node's answer runs only while an answer could arrive. The node must be connected and must have
-received the job. The manager must be running and able to reach the API server. After any interruption, the timeout
-starts again from zero.
+A stage fails if a node does not send an expected report within a timeout. That timeout runs only while the report could
+arrive: the node is connected and has received the job, and the manager is running and can reach the API server. If one
+of these requirements is interrupted, the timeout restarts from zero.
 """
 
 from __future__ import annotations
@@ -44,13 +44,13 @@ from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.watches import ByJob, watches_of
 
-# How long to wait for a local controller to start a stage. It normally answers within 10 s. It needs up to 35 s if it
-# must first collect the samples again (see `EdgeObject.replay`).
+# The seconds to wait for a local controller to start a stage. A local controller normally answers within 10 s. It needs
+# up to 35 s if it has lost the Dataset's samples and must collect them first (see `EdgeObject.replay`).
 ANSWER_SECONDS = 90.0
 HOT_UPDATE_SECONDS = 600.0  # how long a running inference worker may take to load a new model after noticing it
 RESULT_SECONDS = 60.0  # how long we wait for a worker's result after the worker's pod has succeeded
-# The seconds between two checks of whether a node has answered. If a check happens `2 * CHECK_SECONDS` or more after
-# the previous check, we assume that the manager was interrupted, and the timeout for the node's answer starts again.
+# The seconds between two checks of whether a node has answered. A gap of `2 * CHECK_SECONDS` or more between two checks
+# is taken as a sign that the manager was interrupted. After such a gap, the timeout for the answer restarts from zero.
 CHECK_SECONDS = 15.0
 
 
@@ -118,12 +118,12 @@ class LearningClaims:
     def reconcile(self, obj: dict[str, Any], context: Context, *, is_paused: bool = False) -> Result | None:
         """Tell the EdgeSink which nodes need the job, unless the job's state is about to change.
 
-        A paused job is sent too, so that its nodes still know its state. But edits made during the pause are not sent,
-        and the timeout for a node's answer does not run.
+        A paused job is sent to its nodes like any other job, so that the nodes know the job's state. But edits made
+        during the pause are not sent, and the timeout for a node's answer does not run.
         """
         seen = Object.from_dict(obj)
-        # Remove the timer that measures the wait for a node's answer. The method `_expect` puts the timer back if the
-        # job is still waiting. So if this reconcile returns without calling `_expect`, the timer is reset.
+        # A job has a timer while it waits for a node's answer. Remove the timer here, so that every early return below
+        # resets the timeout. If the job must go on waiting, the call to `_expect` at the end stores a timer.
         timer = self._timers.pop(seen.key, None)
         if is_paused and obj["status"].get("observedGeneration") != seen.generation:
             return None
@@ -141,8 +141,9 @@ class LearningClaims:
             self._sink.claim(Key.of(seen), {})
             return None
         # The states Completed and Ready normally last only until the next reconcile, so the job is not sent to the
-        # nodes in these states. But if a Ready condition has a reason, something blocks the stage, and the job must be
-        # sent. Otherwise the node would still see Train/Waiting and would keep consuming samples.
+        # nodes in these states. The exception is a Ready condition with a reason, which means that the stage is blocked
+        # and the state may last long. If such a job were not sent, the local controller would keep seeing the previous
+        # state, Train/Waiting. In that state, the local controller keeps using up samples to prepare more trainings.
         _, type = state(job.conditions)
         if type == stages.COMPLETED or (type == stages.READY and not job.conditions[-1].get("reason")):
             return None
@@ -189,8 +190,8 @@ class LearningClaims:
     def _nodes_of_workers(self, job: Job[Any]) -> list[str]:
         """Return the nodes of the workers that send reports.
 
-        The worker of the current stage sends reports. So does the inference worker, if the job has hot updates enabled
-        (the worker loads new models without restarting).
+        The worker of the current stage (training or evaluation) sends reports. The inference worker sends reports only
+        if the job has hot updates enabled, which means that the worker loads new models without restarting.
         """
         stage, type = state(job.conditions)
         types = [stage.lower()] if type in stages.AT_WORK else []
@@ -232,9 +233,9 @@ class LearningClaims:
             return Result(requeue_after=CHECK_SECONDS)
         started = now
         if timer is not None and timer.expected == expected:
-            # Check that the API server is reachable. During an outage, the node's answer may have arrived but cannot be
-            # written to the status, so the stage must not fail. In that case, the following request raises an
-            # exception, and the timeout for the node's answer starts again from zero.
+            # While the API server is down, a node's answer cannot be written to the job's status. A node that has
+            # answered would look silent, and the stage would fail for no reason. The following request detects such an
+            # outage. If the request raises an exception, the timer is dropped, so the timeout restarts from zero.
             context.client.resource(self._kind.resource).get(key)
             if self._clock.now() - timer.checked < 2 * CHECK_SECONDS:
                 started = max(timer.started, delivered)
@@ -268,8 +269,8 @@ class LearningClaims:
 def _with_obstacle(conditions: Sequence[Condition], *, obstacle: str | None) -> Sequence[Condition]:
     """Return the conditions with the text `obstacle` as the message of the last condition.
 
-    `obstacle` says why the job cannot be sent to a node. If the job controller has already reported a problem of its
-    own, that problem is kept instead.
+    `obstacle` says why the job cannot be sent to a node. If the last condition already describes a different problem,
+    such as an invalid spec, the conditions are returned unchanged.
     """
     if conditions[-1].get("reason") not in (None, "", NOT_SENT, *WAITS):
         return conditions

@@ -1,11 +1,12 @@
 """Converts conditions written by Sedna's Global Manager, so that a job can continue from its current state.
 
-Sedna's manager only ever appends conditions, and it does not count rounds or samples. We derive the number of the
-round from the last Train/Ready condition. The number of samples that earlier rounds have used exists only in the memory
-of the local controller, so we estimate that number.
+A learning job repeats the stages Train, Eval and Deploy, and each repetition is a round. This manager needs the number
+of the current round, and the number of samples that earlier rounds have used. Sedna's manager only appends conditions,
+and counts neither rounds nor samples. So we derive the round number from the last Train/Ready condition. The number of
+used samples exists only in the memory of the local controller, so we estimate that number.
 
-Sedna's manager also stores whatever nodes report without checking it. The data in its conditions is therefore validated
-in the same way as a new report. The functions here do no I/O.
+Sedna's manager stores whatever nodes report in the conditions, without checking it. The data in these conditions is
+therefore validated in the same way as a new report from a node. The functions here do no I/O.
 """
 
 from __future__ import annotations
@@ -87,8 +88,8 @@ def convert(snapshot: JobSnapshot, inputs: RoundInputs, pod: Object | None) -> C
     origin = {"dataset": inputs.dataset, "basis": inputs.basis, "models": base_models(conditions)}
     stores = {"store": inputs.store, "modelStore": inputs.store}
     added: dict[tuple[str, str], dict[str, Any]] = {
-        # The key "start" in the data of the Train/Waiting condition counts how often a round was started over. The
-        # count is 1 here, because Sedna's manager has already started the current round once.
+        # The key "start" in the data of the Train/Waiting condition counts the job's restarts of training. The count
+        # is set to 1 here, because the current round has already been started once, by Sedna's manager.
         (TRAIN, WAITING): {**before, **origin, **stores, "start": 1, "failures": 0},
         (TRAIN, READY): {"samples": used},
         (TRAIN, STARTING): {"samples": used},
@@ -124,8 +125,8 @@ def _screen(
 def _compact(conditions: Sequence[Condition]) -> list[Condition]:
     """Keep the last condition of each stage and type.
 
-    A stage often has two Completed conditions. The first comes from the worker's report and has data. The second is
-    added when the pod succeeds, and has no data. In that case, the condition with the data is kept.
+    Sedna's manager often writes two Completed conditions for a stage. The first comes from the worker's report and has
+    data. The second is added when the pod succeeds, and has no data. As an exception, the first of these two is kept.
     """
     kept: dict[tuple[str, str], Condition] = {}
     for condition in conditions:
@@ -136,13 +137,14 @@ def _compact(conditions: Sequence[Condition]) -> list[Condition]:
 
 
 def _resume(conditions: list[Condition], pod: Object | None, now: str) -> list[Condition]:
-    """Correct the job's state if Sedna's manager uses that state differently than this manager does."""
+    """Translate the job's state as Sedna's Global Manager wrote it into the state from which this manager continues."""
     stage, type = state(conditions)
     due = _RESULT_DUE.get((stage, type))
     if due is not None and not models_of(newest(conditions, due, COMPLETED), "output"):
         return put(conditions, due, RUNNING, now)  # the pod has succeeded, but its report is still on the way
-    # Deploy the model again. Under Sedna's manager, the local controller may have copied the model into the file system
-    # of its own container instead of onto the node.
+    # Deploy/Ready means that the local controller has copied the new model to its destination. Under Sedna's manager,
+    # the copy may have ended up inside the local controller's container, where workers cannot read it. Move the job
+    # back to Deploy/Waiting, so that the local controller repeats the copy.
     if (stage, type) == (DEPLOY, READY):
         return put(conditions[:-1], DEPLOY, WAITING, now)
     if (stage, type) == (DEPLOY, STARTING):
@@ -161,10 +163,10 @@ def _reads_input(pod: Object, ready: Condition) -> bool:
 def _smallest_round(job: Job[Any]) -> int:
     """Return the smallest number of new samples that triggers a training.
 
-    The current round has at least the returned number of new samples. To estimate how many samples earlier rounds have
-    used, the caller subtracts the returned number from the total number of samples. The newest samples thus count as
-    unused, so they are available for the round's evaluation. If the round fails, these unused samples also trigger the
-    round again.
+    `convert` uses the result to estimate how many samples the finished trainings have used. For example, a Dataset has
+    1000 samples, a training is in progress, and 100 new samples trigger a training. At least 100 samples must have been
+    new when that training began, so the estimate is 900. The last 100 samples count as unused. They are thus available
+    for the evaluation, and they are enough to trigger a retry if the training fails.
     """
     threshold = max(0.0, job.spec.train_spec.trigger.condition.threshold)
     needed: float = (threshold + 1) / (job.spec.dataset.train_prob or 1)

@@ -71,8 +71,9 @@ class LearnsInRounds(Lifecycle):
             return Plan(problem=snapshot.problem, adopt=False)
         job, workloads, found, observed = snapshot.job, snapshot.workloads, snapshot.references, snapshot.observed
         lacking = check_references(job, [workload.worker for workload in workloads], found)
-        # The conditions may still be in the format of Sedna's Global Manager. In that case, change no pod until the
-        # method `status` has converted the conditions, because the conversion may change the workers' spec hashes.
+        # A job that was started by Sedna's Global Manager has conditions in that manager's format, until the method
+        # `status` converts them. The conversion can change the workers' spec hashes, which decide whether a pod is up
+        # to date. So change no pod before the conversion.
         if history.is_inherited(job.conditions):
             return Plan(problem=lacking, adopt=False)
         _, type = state(job.conditions)
@@ -162,7 +163,8 @@ def round_inputs(job: Job[Any], workers: Iterable[Worker], found: ResolvedRefere
 def _enough_samples_time(job: Job[Any], conditions: Sequence[Condition], found: ResolvedReferences) -> str | None:
     """Return the time at which the Dataset first had enough new samples to trigger a training, or None.
 
-    The job's status has to remember this time, because the Dataset records only when its count last changed.
+    The Dataset's status has only the time of the latest change of its sample count, and that time moves with every new
+    sample. So the first time is saved in the job's `status.enoughSamplesTime`, and later calls return the saved value.
     """
     dataset = found.datasets.get(job.spec.dataset.name)
     count = dataset.status if isinstance(dataset, Dataset) else None
@@ -217,8 +219,9 @@ def _pods(
         )
     for pod in old:
         desired.pop(pod.name, None)
-    # Delete old pods first, and create new pods in a later reconcile. If a single call of `apply_children` had to do
-    # both, it would not delete an old pod for as long as the API server rejects a new pod.
+    # `apply_children` does not delete a pod if the API server rejects a new pod in the same call. An invalid new pod
+    # could thus keep an old pod running forever. So if any pod must be deleted, leave the new pods for a later
+    # reconcile.
     deletes = any(name not in desired and pod.deletion_timestamp is None for name, pod in live.items())
     return {name: pod for name, pod in desired.items() if name in live or not deletes}
 
@@ -278,8 +281,9 @@ def _past_workers(
 ) -> list[Object]:
     """Return the pods that must be deleted because their stage is over.
 
-    A worker that has reported its result may keep running for a while, but it is stopped before the next round starts.
-    Its pod is deleted at the latest when the next worker of the same type is about to start.
+    The pod of a training or evaluation worker may keep running after the worker has reported its result. Such a running
+    pod is deleted before the job's next training starts. A pod that has ended is kept until its replacement is about to
+    start. For example, the training pod is kept until the job is ready for the next training.
     """
     stage, type = state(job.conditions)
     current = _current(job, workloads)
@@ -303,10 +307,10 @@ def _revision(model: Model) -> str:
 
 
 def _mark_replaced_model(job: Job[Any], found: ResolvedReferences, inputs: RoundInputs) -> Sequence[Condition]:
-    """In the state Deploy/Ready, return the conditions with a record of the Model that is about to be overwritten.
+    """In the state Deploy/Ready, store a hash of the Model that is being overwritten in the last condition.
 
-    The record is a hash of the Model's UID and status. The function `_model_status` later uses the hash to check that
-    the Model has not changed since the deployment began.
+    Return the resulting conditions. The hash covers the Model's UID and status. The function `_model_status` later uses
+    the hash to check that the Model has not changed since the deployment began.
     """
     model, conditions = _deployed_model(job, found), job.conditions
     if model is None or state(conditions) != (stages.DEPLOY, stages.READY) or not is_based_on(conditions, inputs):
@@ -317,14 +321,16 @@ def _mark_replaced_model(job: Job[Any], found: ResolvedReferences, inputs: Round
 def _model_status(job: Job[Any], found: ResolvedReferences) -> tuple[ObjectKey, Mapping[str, Any]] | None:
     """Return the patch that writes the metrics of a newly deployed model to the status of its Model.
 
-    When a job deploys a model, the job records a hash of the Model's UID and status (see `_revision`). The patch is
-    returned only while the Model still has that hash, so newer metrics are never overwritten. Comparing timestamps
-    instead would not work, because the Model's timestamps come from the clocks of the API server and of other managers.
+    The patch must not overwrite metrics that someone wrote after the deployment. So at the time of the deployment, the
+    job stores a hash of the Model's UID and status (see `_revision`). If the Model's hash differs from the stored hash,
+    the result is None. Timestamps cannot tell which metrics are newer, because the Model's timestamps come from other
+    clocks than this manager's.
     """
     model, deployed = _deployed_model(job, found), newest(job.conditions, stages.DEPLOY, stages.READY)
     if model is None or deployed is None or data_of(deployed).get("replaces") != _revision(model):
         return None
-    # The report of the Deploy stage has the metrics from training, so use the metrics from the evaluation instead.
+    # Both the Eval stage and the Deploy stage report metrics, but the Deploy stage reports the metrics from training.
+    # The Model should show the metrics from the evaluation.
     evaluation = newest(job.conditions[: job.conditions.index(deployed)], stages.EVAL, stages.COMPLETED)
     metrics = status_metrics(next(iter(models_of(evaluation, "output")), {}).get("metrics"))
     if not metrics:

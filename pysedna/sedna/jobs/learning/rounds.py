@@ -18,8 +18,8 @@ transitions:
 | Failed in any stage | the backoff has elapsed (see below) | Train/Waiting, in the same round |
 | any | the spec, the Dataset or a Model has changed | Train/Waiting, in the same round |
 
-If a round repeatedly fails because of unusable results, it does not restart as soon as the backoff has elapsed. The
-round also waits for new samples or for an edit of the spec.
+A failed round is normally retried as soon as the backoff has elapsed. The exception is a round that fails repeatedly
+because its results are unusable. Such a round is not retried until new samples arrive or the spec is edited.
 
 All other transitions are caused by reports from the nodes (see `pysedna.sedna.edge.stages`). The local controller moves
 a stage from Waiting to Ready, and the workers report Completed. Whether a report is overdue depends on the connections
@@ -44,8 +44,8 @@ from pysedna.sedna.jobs.children.pod_state import PodState
 from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY, MAX_DELAY
 from workqueue.rate_limiters import exponential_delay
 
-# The number of failures of one round after which an unusable result stops the automatic retries. The round is then
-# retried only when the number of samples or the job's spec changes.
+# Once a round of training, evaluation and deployment has failed this many times, an unusable result stops the automatic
+# retries. The next retry happens only when the Dataset's number of samples or the job's spec changes.
 UNFIT_ATTEMPTS = 3
 _NEXT = {stages.TRAIN: stages.EVAL, stages.EVAL: stages.DEPLOY}
 
@@ -95,8 +95,9 @@ def step(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequ
         return _prepare(conditions, inputs, now)
     if type in stages.AT_WORK and stage != stages.DEPLOY:
         return _watch(conditions, inputs, now)
-    # The job is in Deploy/Starting or Deploy/Running. Without hot updates, only Sedna's Global Manager leaves a job in
-    # these states. No worker will report that the deployment is complete, so complete the stage here.
+    # In Deploy/Starting and Deploy/Running, the job waits for the inference worker to report that it has loaded the new
+    # model. The worker sends that report only if hot updates are enabled. Sedna's Global Manager can leave a job in
+    # these states even without hot updates. Such a job would wait forever, so complete the stage here.
     if type in stages.AT_WORK and not inputs.hot_update:
         return put(conditions, stage, stages.COMPLETED, now)
     if type == stages.COMPLETED:
@@ -173,8 +174,9 @@ def _prepare(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> 
     if stage == stages.DEPLOY:
         return put(conditions, stage, stages.RUNNING if inputs.hot_update else stages.COMPLETED, now)
     if stage == stages.TRAIN and inputs.basis and round_of(conditions[-1]) > _base(conditions).get("round", 0) + 1:
-        # The local controller reports a higher round number than expected, so it has skipped a round. The samples that
-        # the local controller assigned to the skipped round would be missing from this training. So restart the round.
+        # The local controller numbers the trainings that it prepares. A higher number than expected means that it has
+        # prepared an earlier training that never ran. The samples that it assigned to that earlier training would be
+        # missing from this training. To include those samples, send the job back to Train/Waiting.
         return _start_over(conditions, inputs, now)
     data = data_of(conditions[-1])
     taken = {} if stage == stages.EVAL else {"samples": data.get("samples", inputs.samples)}

@@ -58,8 +58,8 @@ def deployed_store(job: Job[Any]) -> Store:
 def _recorded_store(job: Job[Any], condition: stages.Condition | None, field: str) -> Store:
     """Return the output directory and the Secret that are recorded under `field` in a condition's data.
 
-    If the recorded directory is inside the job's current `outputDir`, the result has the job's current Secret instead
-    of the recorded Secret.
+    The job's current Secret gives access to everything below the job's current `outputDir`. So if the recorded
+    directory is inside `outputDir`, the directory is returned with the current Secret.
     """
     current = current_store(job)
     try:
@@ -112,8 +112,9 @@ def learning_worker(
     ends = type != INFERENCE
     if not ends:
         template = {**template, "spec": {"restartPolicy": "Always", **template["spec"]}}
-    # Sedna's Global Manager restarts the inference worker to make it load a new model. In the state Deploy/Ready, that
-    # restart has not happened yet. The existing pod still has the old model, so the pod must not be adopted.
+    # A pod that Sedna's Global Manager has created is normally adopted, so that the pod keeps running. The inference
+    # pod of a job in the state Deploy/Ready is an exception. In that state, the Global Manager was about to restart the
+    # pod to make it load a new model. The pod is serving the old model, so it must be replaced.
     awaits_restart = "deployed" in (shape or ()) and state(job.conditions) == (stages.DEPLOY, stages.READY)
     return Worker(
         type,

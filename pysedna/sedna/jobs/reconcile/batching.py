@@ -42,8 +42,9 @@ def _is_progress(old: Object | None, new: Object, job: Object, lifecycle: Lifecy
         # backoffLimit. The second is the binding to a node, because that node's local controller then needs the job.
         return is_active(new) and (old is None or (restarts(old), node_name(old)) == (restarts(new), node_name(new)))
     if new.kind == DEPLOYMENT.kind:
-        # If the Deployment belongs to an older generation of the job, our update of the Deployment may have failed with
-        # a conflict. Such an event is not delayed, so that the update is retried at once.
+        # After an edit of the job, the controller updates the job's Deployments. That update fails with a conflict if
+        # someone else changes the Deployment at the same time, and the Deployment keeps the job's old generation. So an
+        # event about a Deployment with an old generation is not delayed, and the update is retried at once.
         return labels.generation_of(new) == job.generation
     if old is None or new.uid != job.uid:
         return False

@@ -1,9 +1,9 @@
 """Helpers for the conditions of a job, and `StatusChange`, which describes an update of a job's status.
 
 Local controllers write to the same list of conditions as the job's controller, so the job's controller changes only the
-condition types that it owns. An unchanged condition keeps its timestamps, because new timestamps would cause a write,
-which wakes all watchers of the job. As in upstream Sedna, conditions have a lastHeartbeatTime in addition to
-lastTransitionTime.
+condition types that it owns. As in upstream Sedna, a condition has two timestamps, lastHeartbeatTime and
+lastTransitionTime. Neither timestamp is updated if the condition is unchanged. This avoids needless status writes, each
+of which would wake all watchers of the job.
 """
 
 from __future__ import annotations

@@ -213,9 +213,10 @@ class JobReconciler(Generic[S]):
 
     def _observe(self, job: Job[S], workers: Sequence[Worker], now: str, context: Context) -> Observed:
         key, is_service = job.object.key, self._lifecycle.workload_kind == DEPLOYMENT
-        # Read the job's pods from the cache before reading the job's children. If a pod reaches the cache between the
-        # two reads, the pod's UID is missing from the set of known pods (`Observed.known`). The method `_confirm` then
-        # finds an unknown pod on the API server, and cancels the reconcile before any worker is started.
+        # The cache is read twice here: first for the job's pods, and then for the job's children. The order matters if
+        # a pod reaches the cache between the two reads. With this order, the pod is missing from `Observed.known`,
+        # which comes from the first read. Before any worker is started, `_confirm` lists the pods on the API server. It
+        # sees a pod that is not in `Observed.known`, and cancels the reconcile.
         pods = self.by_job.find(POD, key)
         kinds = [POD, SERVICE, *([DEPLOYMENT] if is_service else [])]
         kinds += [AUTOSCALER] if is_service and context.serves(AUTOSCALER) else []

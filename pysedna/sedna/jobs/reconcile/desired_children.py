@@ -31,8 +31,8 @@ ByName: TypeAlias = Mapping[str, Mapping[str, Any]]
 def pods(planned: ByName, live: Mapping[str, Object], observed: Observed, job: Job[Any]) -> ByName:
     """Return the pods that are up to date and, once no old pod is left, the manifests of the missing pods.
 
-    New pods are not created until the old pods have stopped. The address of the job's Service does not change, so old
-    workers that were still running would talk to the new workers.
+    New pods are not created until the old pods have stopped. Old and new workers use the same Service address to reach
+    each other, so an old worker that is still running could connect to a new worker.
     """
     kept = {name: pod for name, pod in live.items() if name in planned and _is_current(pod, planned[name], job)}
     has_old = len(kept) < len(live) or observed.earlier or any(_is_leaving(pod, job) for pod in kept.values())
@@ -47,8 +47,9 @@ def deployments_of(planned: ByName, names: Container[str], observed: Observed, j
     live = {name: found for name, found in observed.of(DEPLOYMENT).items() if name in names}
     new = {name: manifest for name, manifest in planned.items() if not old_pods(manifest, observed, job)}
     if any(name not in names and not found.deletion_timestamp for name, found in observed.of(DEPLOYMENT).items()):
-        # Delete obsolete Deployments first, and create new Deployments in a later reconcile. If one call did both,
-        # `apply_children` would keep the obsolete Deployments for as long as the API server rejects a new Deployment.
+        # `apply_children` does not delete a Deployment if the API server rejects a new Deployment in the same call. An
+        # invalid new Deployment could thus keep an obsolete Deployment running forever. So only delete the obsolete
+        # Deployments now, and create the new Deployments in a later reconcile.
         new = {}
     return new | {
         name: _updated(found, planned[name], observed, job) if name in planned else found
@@ -70,9 +71,10 @@ def _updated(live: Object, manifest: Mapping[str, Any], observed: Observed, job:
 def old_pods(manifest: Mapping[str, Any], observed: Observed, job: Job[Any]) -> list[Object]:
     """Return the pods that must stop before the Deployment in `manifest` is created.
 
-    A Deployment with the strategy Recreate waits for old pods to stop, but only for pods that it has created itself.
-    If the Deployment or its Sedna service was deleted and is now created again, the new Deployment would not wait for
-    the pods of the deleted Deployment. The controller has to wait for those pods instead.
+    A Deployment with the strategy Recreate stops its old pods before it starts new pods. But suppose that a user
+    deletes the Deployment, and the controller creates another. The new Deployment does not own the pods of the deleted
+    Deployment, and does not wait for them. So the controller delays creating the new Deployment until those pods have
+    stopped. The same applies if the user deletes and recreates the whole Sedna service.
     """
     if not deployments.is_recreated(manifest) or manifest["metadata"]["name"] in observed.of(DEPLOYMENT):
         return []
@@ -130,8 +132,8 @@ def names_taken(planned: Children, observed: Observed, job: Job[Any]) -> list[Pr
 def _is_current(pod: Object, manifest: Mapping[str, Any], job: Job[Any]) -> bool:
     """Return whether a pod can be kept.
 
-    A pod is kept if it has the same spec hash and model commit as `manifest`. The pod must also have the labels by
-    which its Service selects it. A pod that has ended because of an eviction is not kept.
+    A pod is kept if it has the same spec hash as `manifest`, and does not use another commit of a model from a hub. The
+    pod must have the labels by which its Service selects it. A pod that has ended because of an eviction is not kept.
     """
     return (
         labels.spec_hash_of(pod, job.kind) == _hash(manifest, job)

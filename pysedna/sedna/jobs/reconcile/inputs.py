@@ -87,7 +87,7 @@ def downloaded_models(pods: Iterable[Object], kind: str) -> list[dict[str, Any]]
 
 
 def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
-    """Return the snapshot with each Model and Dataset reset to the location that it had when the job's run started."""
+    """Return the snapshot with each Model and Dataset reset to the location that the job's workers started with."""
     job, found = snapshot.job, snapshot.references
     every = [input_ for workload in snapshot.workloads for input_ in workload.worker.inputs]
     pods = [
@@ -107,10 +107,10 @@ def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
     for key, location in started.items():
         if key in changed or in_job[key].commit:
             found = _with_object(found, key, location, in_job[key].commit)
-    # Each pod records its own Models and Datasets in an annotation. The pod of the job's first worker also records the
-    # Models and Datasets of all other workers, so that a training worker's Dataset is still known after the training
-    # worker's pod is gone. If every pod recorded everything, the total size of the annotations would grow quadratically
-    # with the number of workers.
+    # Each pod has an annotation with the locations of the Models and Datasets that the pod uses. That annotation is
+    # lost when the pod is deleted. As a backup, the pod of the job's first worker lists the Models and Datasets of all
+    # workers. Only one pod gets the full list, because with a full list on every pod, the total size of the annotations
+    # would grow quadratically with the number of workers.
     workloads = [
         _record(
             workload,
@@ -132,9 +132,10 @@ def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
 def _with_object(
     found: ResolvedReferences, key: str, location: _Location | None, commit: str | None
 ) -> ResolvedReferences:
-    """Return `found` with the Model or Dataset `key` reset to `location`, its location at the start of the run.
+    """Return `found` with the Model or Dataset `key` reset to `location`, which the job's workers started with.
 
-    If a commit is given, it replaces the revision in the URL, because a branch or tag may have moved since then.
+    `commit` is the commit that the workers downloaded from a model hub, if any. It replaces the branch or tag in the
+    URL, because that branch or tag may point to a different commit by now.
     """
     kind, name = key.split(" ", 1)
     obj: Any = Problem(
@@ -183,8 +184,9 @@ def _recorded_in_job(job: Job[Any], spec_hash: str) -> dict[str, RunInput]:
 def _entry(key: str, location: _Location, commit: str | None) -> RunInput:
     """Return the entry of `status.inputs` for a location.
 
-    The query string of the URL may contain a signature, so it is redacted. But the query string may also determine
-    which file is downloaded. So the entry stores a hash of the query string, which reveals any later change.
+    The query string of the URL may contain a signature, so it is redacted. But a later change of the query string must
+    be detected, because the query string can determine which file is downloaded. For that purpose, the entry stores a
+    hash of the query string.
     """
     kind, name = key.split(" ", 1)
     fields: dict[str, Any] = dict(location)
@@ -207,7 +209,7 @@ def _restored(entry: RunInput, now: _Location | None) -> _Location | None:
     current = _entry(f"{entry.kind} {entry.name}", now, None) if now is not None else None
     if now is None or current is None or (current.url, current.query_hash) != (entry.url, entry.query_hash):
         return None
-    return {**location, "url": now["url"]}  # the password in the URL may have changed since the run started
+    return {**location, "url": now["url"]}  # use the current URL, because the password in it may have been changed
 
 
 def _keys(inputs: Iterable[Input]) -> list[str]:
@@ -264,9 +266,9 @@ def _follow_models(workload: Workload, snapshot: JobSnapshot) -> Workload:
     ]
     if len(locations) == len(models):
         return replace(workload, spec_hash=f"{workload.spec_hash}-{labels.spec_hash(locations)}")
-    # One of the worker's Models was deleted, so its location cannot be hashed. The existing worker has already loaded
-    # the Model and can keep serving it. Reuse the spec hash of that worker, so that the worker is not replaced unless
-    # its own spec changes.
+    # The spec hash of this worker normally includes the locations of its Models, but one of the Models was deleted. The
+    # running worker has already loaded that Model and can keep serving it. A different spec hash would cause the worker
+    # to be replaced. So reuse the running worker's spec hash, unless the worker's part of the job's spec has changed.
     live = [deployments.template_hash(found, kind) for found in observed.of(DEPLOYMENT).values()]
     live += [labels.spec_hash_of(pod, kind) for pod in observed.of(POD).values()]
     return next((replace(workload, spec_hash=old) for old in live if old.startswith(workload.spec_hash)), workload)

@@ -96,8 +96,9 @@ def attempts(job: Job[Any], workloads: Sequence[Workload], observed: Observed, r
         if labels.spec_hash_of(pod, job.kind) == workloads[0].spec_hash:
             by_worker.setdefault(labels.worker_of(pod.labels, job.kind), []).append(pod)
             count += pod_state(pod) is PodState.FAILED
-            # Do not count the restarts of a pod that was adopted from Sedna's Global Manager. That manager does not
-            # limit restarts, and by default its pods restart even after they have succeeded.
+            # Do not count the restarts of a pod that was adopted from Sedna's Global Manager. Such a pod can have many
+            # restarts that are not failures, because by default its containers restart even after they have succeeded.
+            # The Global Manager sets no limit on restarts.
             count += restarts(pod) if is_active(pod) and labels.ADOPTED not in pod.annotations else 0
     current, past = [], []
     for workload in workloads:
@@ -283,7 +284,7 @@ def _update_running(
         return _set_running(conditions, types, False, now=now, reason=waiting.reason, message=waiting.message)
     old = find(conditions, types.running)
     if old is not None and old.get("status") == "True" and is_round(old):
-        return list(conditions)  # keep the local controller's condition, which also says which round is running
+        return list(conditions)  # a local controller wrote this condition; keep it for its training round number
     all_run = not progress.succeeded and not progress.queued
     message = "all workers are running" if all_run else f"still running: {', '.join(progress.running)}"
     return _set_running(conditions, types, True, now=now, reason="WorkersRunning", message=message)
@@ -300,7 +301,8 @@ def _set_running(
 ) -> list[Condition]:
     """Set the condition that says whether the job is running, and make it the newest condition of its type.
 
-    Local controllers report training rounds as conditions of the same type. The conditions of the rounds are kept.
+    Local controllers use the same condition type to report the progress of federated training, one training round at a
+    time. The conditions from the local controllers are kept.
     """
     ours = [condition for condition in conditions if not is_round(condition)]
     changed = set_condition(ours, types.running, status, now=now, reason=reason, message=message)

@@ -153,7 +153,8 @@ def edge_nodes(snapshot: JobSnapshot) -> Sequence[str]:
             continue
         for pod in snapshot.observed.pods_of(workload, job):
             bound = node_name(pod)
-            # The spec hash is empty if the pod belongs to a Deployment that was adopted from Sedna's Global Manager.
+            # Count only the pods that run the current spec. The pods of a Deployment that was adopted from Sedna's
+            # Global Manager have no spec hash, and are assumed to run the current spec.
             if bound and labels.spec_hash_of(pod, job.kind) in (workload.spec_hash, ""):
                 nodes[bound] = None
     return list(nodes)

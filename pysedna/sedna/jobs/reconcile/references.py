@@ -82,8 +82,9 @@ def add_reference_controller(
         try:
             update_status(context, recorder, seen, lambda stored: status(seen, stored, judge(stored), now))
         except InvalidError:
-            # Sedna's own CRD rejects a status without a number of samples. That CRD also makes the API server prune the
-            # conditions. So report the problem in an event instead of in the status.
+            # The status is invalid if the cluster has upstream Sedna's Dataset CRD, which requires a number of samples.
+            # Adding that number would not help, because the CRD has no field for conditions, so the API server would
+            # drop them. An event is the only way left to report the problem.
             if problem is not None:
                 recorder.event(seen, "Warning", problem.reason, problem.message)
             return None

@@ -5,12 +5,13 @@ replacement downloads its model in an init container. If that download failed af
 worker would be left to serve requests.
 
 To avoid being left without a worker, a separate *download pod* first runs the replacement's downloads on each node of
-the worker. Meanwhile the old worker is *held*, which means that its Deployment or pod stays as it is. When the download
-pod has finished, a model from a hub is in the model cache of the node. If the node has no model cache, the replacement
-downloads the model again, but we already know that the download works.
+the worker. The Deployment or pod of the old worker stays unchanged until the download pods have succeeded. A download
+pod stores a model from a hub in the node's model cache, where the replacement finds it. On a node without a model
+cache, the replacement has to repeat the download, but the download pod has at least shown that the download works.
 
-A worker is held even if it is unhealthy. Otherwise, a worker that has just crashed or whose node has rebooted would be
-replaced even though the new Model cannot be downloaded.
+The old worker is kept during the download even if it is unhealthy. A worker may be unhealthy only briefly, for example
+after a crash or a reboot of its node. Such a worker can recover with its old model, whereas its replacement cannot
+start at all if the new model cannot be downloaded.
 """
 
 from __future__ import annotations
@@ -44,8 +45,8 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
     """Return the snapshot, with the node's model cache disabled if the API server rejects pods that mount the cache.
 
     The cache is a hostPath volume, which Pod Security and other policies forbid in many namespaces. To find out whether
-    the cache is forbidden, we send two dry-run requests to create a pod, one with the cache and one without. Then we
-    compare the answers.
+    the cache is forbidden, we send two dry-run requests to create a pod, one with the cache and one without. The cache
+    counts as forbidden if the first pod is rejected, and the second pod is accepted or gets a different error.
     """
     found = snapshot.references
     private = replace(found, hub_downloads=replace(found.hub_downloads, namespace=None))
@@ -177,8 +178,9 @@ def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:
     if (current := deployments.template_hash(live, job.kind)) != workload.spec_hash:
         stops_first = workload.is_recreated(job) or deployments.max_unavailable(live, replicas) > 0
         return {current, *running} if stops_first else set()
-    # If the node has no room for the new pod, `desired_children` switches the Deployment from a rolling update to the
-    # strategy Recreate, which stops the running pods.
+    # The Deployment already has the new template, and a rolling update keeps the old pods until the new pods are ready.
+    # But if the node has no room for a new pod, the module `desired_children` is about to switch the Deployment to the
+    # strategy Recreate. That switch stops the old pods.
     is_stuck = any(labels.spec_hash_of(pod, job.kind) == current and lacks_room(pod) for pod in pods)
     return running if is_stuck and not deployments.is_recreated(live) else set()
 

@@ -39,8 +39,9 @@ _QUANTITIES = ("resources", "sizeLimit", "divisor")
 def take_over(snapshot: JobSnapshot) -> JobSnapshot:
     """Return the snapshot as it will be once the pods and Deployments of Sedna's Global Manager are adopted.
 
-    The new labels and annotations are written later, when the children are passed to `apply_children`. Because the
-    rest of the reconcile already treats the children as adopted, no worker is deleted if that write fails.
+    Adopting an object means adding our labels and annotations to it. This function adds them only in memory, and
+    `apply_children` writes them to the API server later. The rest of the reconcile uses the in-memory objects, so it
+    keeps the adopted workers even if that write fails.
     """
     job, workloads, found, observed = snapshot.job, snapshot.workloads, snapshot.references, snapshot.observed
     pods, live = dict(observed.of(POD)), dict(observed.of(DEPLOYMENT))
@@ -55,7 +56,8 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
             live[workload.name] = Object.from_dict(manifest)
 
     pairs = _match(job, [workload for workload in workloads if workload.name not in live], pods, found)
-    # Workers that share a spec hash are replaced together. So if one of their pods is outdated, all of them are.
+    # Workers that share a spec hash are replaced together. So if the pod of one such worker differs from the spec, the
+    # pods of all workers with that spec hash count as outdated.
     outdated = {
         workload.spec_hash for workload, pod in pairs if not _is_current(job, workload, pod.to_dict()["spec"], found)
     }
@@ -86,9 +88,9 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
 def outdated_pods(stored: JobSnapshot, adopted: JobSnapshot) -> dict[str, Object]:
     """Return the adopted pods that are outdated, but must be kept until an annotation records that fact.
 
-    If one adopted pod differs from the spec, all pods whose workers have the same spec hash are outdated too. All these
-    pods must be annotated as outdated before any of them is deleted, which takes one more reconcile. Otherwise the
-    remaining pods would look up to date once the differing pod is gone.
+    Workers with the same spec hash must be replaced together. Suppose that pod A differs from the spec, and pod B has
+    the same spec hash but matches the spec. If only the deletion of A succeeded, the next reconcile would have no way
+    to tell that B must be replaced. So one reconcile annotates both pods as outdated, and the next deletes them.
     """
     pods = {
         name: pod

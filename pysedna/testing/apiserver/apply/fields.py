@@ -24,8 +24,9 @@ FIELD: Fields = {}
 _ITSELF = {".": FIELD}
 """Another way to write `FIELD`, in which the key "." states that the field itself is in the set.
 
-When this form is merged with a subtree that has children, the result still says that the field itself is in the set.
-With the empty dict `FIELD`, that information would be lost.
+For example, take the union of a set with `spec` and a set with `spec.replicas`. If the subtree of `spec` is written as
+`{".": {}}`, the merged subtree is `{".": {}, "f:replicas": {}}`, which has both fields. If it is written as `{}`, the
+merged subtree is `{"f:replicas": {}}`, and `spec` itself is no longer in the set.
 """
 ABSENT: Any = object()
 """A placeholder for the value of a field that is missing from a map."""
@@ -197,7 +198,10 @@ def _collect_applied(schema: Schema, value: Any, path: Path, *, itself: bool) ->
 
 
 def with_declared_parents(schema: Schema, fields: Fields) -> Fields:
-    """Return `fields` together with those of their ancestors that the schema declares by name."""
+    """Return `fields`, with each enclosing field added if the schema declares that enclosing field by name.
+
+    For example, `spec.replicas` adds `spec`. List items and the entries of maps with arbitrary keys are not added.
+    """
     result = {}
     for element, below in fields.items():
         if below:

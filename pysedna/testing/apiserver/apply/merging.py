@@ -34,8 +34,8 @@ def _merge_map(schema: Schema, live: Json, config: Json) -> Json:
 def _merge_list(schema: Schema, live: list[Any], config: list[Any]) -> list[Any]:
     """Merge two lists, combining the items that have the same key.
 
-    The items of `config` keep their order. An item that is only in `live` is placed before the next shared item that
-    follows it in `live`. A shared item is an item that both lists contain.
+    The items of `config` keep their order. An item that is only in `live` stays before the next item of `live` that
+    both lists contain. For example, merging `live` [a, x, b] with `config` [a, b, c] gives [a, x, b, c].
     """
     assert schema.items is not None
     applied: Json = {}

@@ -41,7 +41,7 @@ def set_server_fields(resource: ResourceType, obj: Json) -> Json:
     """
     name = type_of(resource.api_version, resource.kind)
     if name is not None:
-        obj = {**empty(name), **obj}  # put back an empty status, because the store drops the status of a new object
+        obj = {**empty(name), **obj}  # the store drops the status of a new object, but clients expect an empty status
     complete = _COMPLETIONS.get(resource.qualified)
     return obj if complete is None else complete(obj)
 

@@ -42,8 +42,8 @@ Place: TypeAlias = "tuple[Place | list[str], str | int, str]"
 """The position of a value in an object, as a tuple of three items.
 
 The three items are the `Place` of the enclosing value, the value's field name or index, and the Go type that declares
-the field. The top-level object has no enclosing value. So the `Place` of the top-level object starts with a list
-instead, which collects the paths of the unknown fields that were dropped.
+the field. The top-level object has no enclosing value, so the first item of its `Place` has another use. That item is a
+list, to which the decoder appends the path of each unknown field that it drops.
 """
 
 

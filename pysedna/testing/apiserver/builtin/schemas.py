@@ -54,7 +54,8 @@ def _built_in(type: str) -> Schema:
 def _empty(type: str) -> Json:
     """Return the fields that an object of a Go type has even if no field manager has set them.
 
-    Unlike the result of `reading.empty`, this result includes the lists and maps that Go encodes as null.
+    The function `reading.empty` is similar, but leaves out the lists and maps that Go encodes as null. This function
+    includes them.
     """
     found = dict(empty(type))
     for name, field in (fields(type) or {}).items():

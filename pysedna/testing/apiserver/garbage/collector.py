@@ -68,7 +68,7 @@ class GarbageCollector:
             self._queue.add(_Item(uid, as_owner=True))
         if old.get("ownerReferences") != new.get("ownerReferences"):
             self._queue.add(_Item(uid, as_owner=False))
-            for owner in owner_uids(old):  # the deletion of a previous owner may have been waiting for this object
+            for owner in owner_uids(old):  # an owner that is being deleted may have been waiting for this dependent
                 if not self._graph.was_deleted(owner):
                     self._queue.add(_Item(owner, as_owner=True))
 
@@ -123,7 +123,9 @@ class GarbageCollector:
     def _owner_state(self, dependent: Object, reference: OwnerReference) -> rules.Owner:
         kind = self._graph.served_kind(reference.api_version, reference.kind)
         if kind is not None and kind.resource.namespaced and not dependent.namespace:
-            return rules.Owner.SOLID  # a cluster-scoped object cannot have a namespaced owner: leave it alone
+            # A cluster-scoped object cannot have a namespaced owner, so the reference is invalid. Treat the owner as
+            # existing, so that the invalid reference does not cause the object to be deleted.
+            return rules.Owner.SOLID
         owner = self._graph.get(reference.uid)
         if owner is not None and owner.namespace in ("", dependent.namespace):
             return rules.Owner.WAITING if rules.is_deleted_in_foreground(owner) else rules.Owner.SOLID

@@ -85,8 +85,9 @@ def judge(
     waiting = tuple(uid for uid in gone if states[uid] is Owner.WAITING)
     if waiting and dependents:
         delete = Delete("Foreground")
-        # If a dependent of `obj` is itself being deleted in the foreground, it might also be an owner of `obj`. In such
-        # an ownership cycle, each object would wait for the other forever.
+        # An object that is deleted in the foreground waits until its dependents are gone. If two objects own each
+        # other, each would wait for the other forever. Such a cycle is possible if a dependent of `obj` is already
+        # being deleted in the foreground. To break the cycle, tell the owners of `obj` not to wait for `obj`.
         cycle = any(is_deleted_in_foreground(dependent) for dependent in dependents)
         return (Unblock(waiting), delete) if cycle else delete
     return Delete(_propagation(obj))

@@ -106,8 +106,8 @@ def kinds(crd: Json) -> list[Kind]:
 def webhook_versions(crd: Json) -> list[str]:
     """Return the API versions that a CustomResourceDefinition can serve only through a conversion webhook.
 
-    Only a `FakeClient` can have a definition with a conversion webhook, because it serves its initial definitions
-    without validating them. Everywhere else, the function `prepare` rejects such a definition.
+    The function `prepare` rejects a definition that has a conversion webhook. But a `FakeClient` serves its initial
+    definitions without calling `prepare`. So only a `FakeClient` can have such a definition.
     """
     spec = crd["spec"]
     converted = (spec.get("conversion") or {}).get("strategy") == "Webhook"

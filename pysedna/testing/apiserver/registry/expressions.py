@@ -49,7 +49,8 @@ class Expressions:
     def compile_error(self, expression: str, *types: cel.Type, skippable: bool = False) -> str:
         """Return an error message if an expression does not compile or its result type is not in `types`, else "".
 
-        If `skippable` is set, the expression may use functions that exist only in a real API server.
+        A real API server has some CEL functions that we lack. An expression that calls such a function is reported as
+        an error, unless `skippable` is set.
         """
         try:
             found = self._compiled(expression).return_type()

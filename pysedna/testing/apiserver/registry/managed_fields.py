@@ -22,9 +22,9 @@ _FIELD = "managedFields"
 def update_managed_fields(resource: ResourceType, old: Json | None, new: Json, writer: Writer) -> Json:
     """Return `new` with its `managedFields` updated for a create (`old` is None), replace or patch.
 
-    `new` must already have its defaults. If an existing object has no field managers, this function adds none: the
-    object gets field managers only with its first server-side apply. If the field managers cannot be computed,
-    `managedFields` stays as it was, and no error is raised.
+    `new` must already have its default values filled in. If `old` exists but has no entries in `managedFields`, no
+    entry is added. For such an object, tracking of field managers begins with the first server-side apply. If the
+    field managers cannot be computed, `managedFields` stays as it was, and no error is raised.
     """
     before = None if old is None else old["metadata"].get(_FIELD)
     entries = before
@@ -85,10 +85,11 @@ def server_side_apply(resource: ResourceType, old: Json | None, config: Json, wr
 
 
 def _initial_managers(resource: ResourceType, before: Any, new: Json, writer: Writer) -> Managers:
-    """Return the field managers that a write starts from, before its own changes are recorded.
+    """Return the field managers to which the caller then adds the fields that a write has changed.
 
-    A write normally starts from the field managers of the stored object (`before`), but a client can replace them by
-    sending its own `managedFields`. For built-in kinds, sending an empty list removes all field managers.
+    The result normally comes from `before`, which is the `managedFields` of the stored object. A client can override
+    these entries by setting `managedFields` in the object that it sends (`new`). For built-in kinds, sending an empty
+    list removes all field managers.
     """
     given = new["metadata"].get(_FIELD)
     if given is None or writer.subresource or given == before:

@@ -72,8 +72,9 @@ def read(media_type: str, body: bytes) -> Any:
             if media_type != APPLY:
                 raise BadRequestError(f"error decoding patch: {error}") from error
     try:
-        # If a text is not valid YAML, `yaml.load` falls back to JSON, as kubectl does. The API server rejects such a
-        # text. To reject it here too, prepend the YAML document marker "---", which is not valid in JSON.
+        # The API server rejects a body that is not valid YAML. But `yaml.load` is as lenient as kubectl: it accepts
+        # such a body if the body is valid JSON. Prepending the YAML document marker "---" makes the body invalid JSON,
+        # so that `yaml.load` accepts only valid YAML.
         return documents.normalize(yaml.load(b"--- " + body if body.startswith(b"{") else body))
     except ValueError as error:
         raise BadRequestError(f"error decoding YAML: {error}") from error
@@ -97,7 +98,7 @@ def json_patch(patch: Any, target: Json) -> Json:
                 if copied > _MAX_COPIED:
                     raise InvalidError(f"the copy operations of a JSON patch may add at most {_MAX_COPIED} bytes")
             result = jsonpatch.apply_patch(result, [operation], in_place=True)
-        result = documents.normalize(result)  # check the depth limit again, because each operation can add nesting
+        result = documents.normalize(result)  # reject a result that the operations have nested too deeply
     except (jsonpatch.JsonPatchException, jsonpointer.JsonPointerException, KeyError, TypeError) as error:
         raise InvalidError(str(error)) from error
     except (RecursionError, ValueError) as error:

@@ -49,7 +49,8 @@ _EXPRESSIONS = Expressions("self", "oldSelf")
 def definition_problems(schema: Json, path: str, *, has_old: bool = True) -> Iterator[FieldError]:
     """Yield the errors in the rules of one schema node, which is at `path` in the CustomResourceDefinition.
 
-    `has_old` says whether an update can look up the previous value of this node. Rules read that value as `oldSelf`.
+    `has_old` says whether the rules of this node may use `oldSelf`, which is the node's value before an update.
+    `oldSelf` is not available inside a list, unless the list's `x-kubernetes-list-type` is "map".
     """
     for index, rule in enumerate(schema.get(RULES) or ()):
         where = f"{path}.{RULES}[{index}]"

@@ -83,8 +83,9 @@ def _merge_list(schema: Schema, current: list[Any], patch: list[Any]) -> list[An
 def _reorder(schema: Schema, items: list[Any], patch: list[Any], server: list[Any]) -> list[Any]:
     """Sort the items of a merged list in the same way as the API server.
 
-    The items that the patch mentions keep their order from the patch. An item that the patch does not mention is placed
-    before a mentioned item only if the two items were already in that order in the stored list, `server`.
+    The items that the patch mentions keep their order from the patch. The other items go to the end, except for those
+    that preceded a mentioned item in the stored list, `server`. For example, if the stored list is [a, b, c] and the
+    patch is [b, d], the result is [a, b, d, c].
     """
 
     def identity(item: Any) -> Any:

@@ -84,7 +84,8 @@ class Writes:
             with decoding(kind.resource.kind):
                 new = patches.apply(media_type, patch, old, schema_of(kind.resource))
             uid, version = metadata_of(new).get("uid"), metadata_of(new).get("resourceVersion")
-            # If both the resourceVersion and the uid differ, the resourceVersion conflict is the error to report.
+            # A patch that changes the uid is rejected as invalid. But if the patched object also has an outdated
+            # resourceVersion, the client must get a 409 Conflict, so the uid check is skipped in that case.
             is_stale = version and version != old["metadata"]["resourceVersion"]
             if uid and uid != old["metadata"]["uid"] and not is_stale:
                 problem = FieldError.invalid("metadata.uid", uid, "field is immutable")

@@ -39,7 +39,8 @@ def check(table: Table, old: Stored, options: DeleteOptions) -> None:
 def mark(table: Table, old: Json, options: DeleteOptions, now: float) -> Json | None:
     """Return the object marked for deletion, or None if it can be removed immediately.
 
-    A pod is always marked for deletion first, even if it can be removed right afterwards (see `is_finished`).
+    The result is never None for a pod. A pod always gets a deletionTimestamp first, even if nothing delays its removal.
+    Call `is_finished` to find out whether the returned object can be removed.
     """
     metadata = dict(old["metadata"])
     finalizers = _finalizers(metadata.get("finalizers") or [], options.propagation)
@@ -59,7 +60,8 @@ def mark(table: Table, old: Json, options: DeleteOptions, now: float) -> Json | 
         deleting = table.hooks.deleting
         old = deleting(old) if deleting is not None else old
     elif grace < metadata.get("deletionGracePeriodSeconds", 0):
-        # A repeated delete can only shorten the grace period. The shorter period is counted from the first delete.
+        # The object is already being deleted, and this request asks for a shorter grace period. Count the shorter
+        # period from the time of the first delete request. (A request for a longer period has no effect.)
         asked = unix_time(metadata["deletionTimestamp"], now) - metadata["deletionGracePeriodSeconds"]
         metadata["deletionTimestamp"] = rfc3339(asked + grace)
         metadata["deletionGracePeriodSeconds"] = grace

@@ -65,7 +65,7 @@ class Table:
             paths = sorted({*self._paths, *overlay})
         else:
             paths = self._paths
-        # "0" is the character after "/", so "NAMESPACE0" sorts right after all paths that start with "NAMESPACE/".
+        # All paths in the namespace "shop" sort between "shop/" and "shop0", because "0" follows "/" in ASCII.
         first = bisect_left(paths, max(start, f"{namespace}/") if namespace else start)
         last = bisect_left(paths, f"{namespace}0") if namespace else len(paths)
         for path in paths[first:last]:

@@ -54,9 +54,9 @@ class Watch:
         if self._initial or self._end_bookmark:
             return self._poll_initial(limit)
         current, compacted = self._bounds()
-        # On the first poll, the watch expires if its resource version is older than the last compaction. On later
-        # polls, the watch expires only if compaction has removed events of the watched resource that the watch has not
-        # read yet.
+        # A new watch expires if it starts at a resource version that is older than the last compaction of the store.
+        # A watch that has already been polled expires only if it would miss an event, that is, if compaction has
+        # removed an event of the watched resource before the watch read that event.
         if self.version < (self._table.forgotten if self._begun else compacted):
             raise too_old(self.version, compacted)
         self._begun = True

@@ -55,8 +55,8 @@ class Namespaces:
             return None
         if self._delete_content(key.name, context):
             return self._finalize(namespace, context)
-        # A finalizer may keep an object alive for a long time. Back off by waiting for a fifth of the time that the
-        # deletion has taken so far.
+        # The namespace is not empty yet, so check again later. An object with a finalizer can remain for a long time,
+        # so check less and less often: wait for a fifth of the time that has passed since the namespace was deleted.
         waited = time.time() - unix_time(namespace.deletion_timestamp, 0.0)
         return Result(requeue_after=min(max(_PAUSE, waited / 5), _LONGEST_PAUSE))
 

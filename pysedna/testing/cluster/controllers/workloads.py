@@ -100,8 +100,8 @@ class Workloads:
     def _related(self, obj: Object) -> Iterator[Object]:
         """Yield the pods and PersistentVolumeClaims of a workload.
 
-        The objects of a StatefulSet are found by name instead of by owner reference, because a StatefulSet also adopts
-        objects that have no owner yet.
+        The pods of most workloads are found by their owner reference. The pods and claims of a StatefulSet are found by
+        their names, such as "web-0", because a StatefulSet adopts matching objects that have no owner reference yet.
         """
         if obj.kind != "StatefulSet":
             yield from self._pods.by_index(_BY_CONTROLLER, obj.uid)

@@ -45,7 +45,8 @@ def owner(table: str, local: str, remote: str) -> int | None:
     """
     for line in table.splitlines():
         fields = line.split()
-        # The kernel reports user 0 (root) for closed sockets. Recognize and skip these sockets by their inode of 0.
+        # The table lists a closed socket with user ID 0, so the socket would seem to belong to root. Skip closed
+        # sockets, which can be recognized by their inode number of 0.
         if fields[1:3] == [local, remote] and fields[9] != "0":
             return int(fields[7])
     return None

@@ -68,8 +68,8 @@ def exit_status(code: int) -> dict[str, Any]:
 async def _run_with_pipes(
     socket: web.WebSocketResponse, shim: list[str], command: list[str], query: Mapping[str, str]
 ) -> int:
-    # Create the output pipes ourselves, so that we can close them. If asyncio created the pipes, they would stay open
-    # whenever a client disconnected without reading all of the output.
+    # A client may disconnect without reading all of the command's output. Pipes that asyncio has created would stay
+    # open in that case. We therefore create the output pipes ourselves, so that we can close them.
     pipes = {channel: os.pipe() for channel, name in ((_STDOUT, "stdout"), (_STDERR, "stderr")) if is_set(query, name)}
     stdout, stderr = (pipes[channel][1] if channel in pipes else DEVNULL for channel in (_STDOUT, _STDERR))
     process = await asyncio.create_subprocess_exec(*shim, "-", *command, stdin=PIPE, stdout=stdout, stderr=stderr)

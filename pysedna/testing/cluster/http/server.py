@@ -166,8 +166,9 @@ class ApiServer:
     def _check_origin(self, request: web.BaseRequest) -> None:
         """Reject requests from web pages.
 
-        A web page's request normally has an Origin header. In a DNS rebinding attack, the request may lack that header,
-        so a server on a loopback address also rejects requests whose Host header is not a loopback address.
+        A request from a web page is normally recognized by its Origin header. A page that uses a DNS rebinding attack
+        can send requests without that header, but their Host header contains the attacker's domain name. A server that
+        listens on a loopback address therefore rejects any request whose Host header is not a loopback address.
         """
         host = request.url.host or ""
         # The official Python client uses websocket-client, which sends the API server's own URL in the Origin header.

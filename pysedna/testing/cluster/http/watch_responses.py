@@ -30,8 +30,8 @@ class Wakeup:
     async def wait(self, until: float) -> None:
         """Wait until the watch is woken, or until the event loop's clock reaches `until`.
 
-        If consecutive calls pass the same `until`, the calls share one timer. A new timer for each call would be
-        wasteful, because creating a timer is slower than waking the watch.
+        Consecutive calls that pass the same `until` share one timer, because creating a timer for each call would take
+        more time than the wake-up itself.
         """
         if self._alarm is None or self._alarm.when() != until:
             self.cancel_alarm()
@@ -105,7 +105,9 @@ async def stream(
     first = True
     while not wakeup.dropped:
         wakeup.event.clear()
-        ended = wakeup.ended  # read before polling, so that all events up to the end of the watch are still sent
+        # The loop stops if `ended` is true. Read the flag before polling, so that the last poll includes every event
+        # that happened before the watch was ended.
+        ended = wakeup.ended
         try:
             items = watch.poll(_BATCH)
         except ApiError as error:

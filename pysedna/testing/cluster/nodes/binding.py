@@ -77,9 +77,9 @@ def _obstacle(spec: JsonView, node: JsonView) -> str | None:
 def _taints(node: JsonView) -> Iterator[JsonView]:
     """Yield the taints that keep pods off the node.
 
-    The not-ready and unreachable taints are derived from the Ready condition, because the taints in the spec can be out
-    of date. The API server taints each new node as not ready, and the controller that would remove this taint might not
-    be running.
+    The not-ready and unreachable taints in the node's spec are ignored, because they can be out of date: the API server
+    taints each new node as not ready, and the controller that removes this taint might not be running. This function
+    derives these two taints from the node's Ready condition.
     """
     for taint in (node.get("spec") or {}).get("taints") or ():
         if taint.get("effect") in ("NoSchedule", "NoExecute") and taint.get("key") not in _UNREADY.values():

@@ -129,7 +129,8 @@ def _change_image(status: Json, image: str, now: float, timestamps: dict[str, fl
 def _exit(status: Json, plan: Plan, at: float, timestamps: dict[str, float]) -> Json:
     name = status["name"]
     ran = at - timestamps[name]
-    # As in a kubelet, the crash count is reset if the container ran for at least twice the maximum back-off.
+    # The delay before a restart grows with the number of consecutive crashes. As in a kubelet, this number is reset if
+    # the container ran for at least twice the maximum delay.
     resets_backoff = ran >= 2 * plan.backoff_max
     timestamps[f"{name}/crashes"] = 0 if resets_backoff else _crashes(status, timestamps) + 1
     timestamps[name] = at
@@ -145,8 +146,8 @@ def _after_exit(
     if delay > 0:
         message = f"back-off {delay:g}s restarting failed container={status['name']}"
         waiting = {**past, "state": {"waiting": {"reason": "CrashLoopBackOff", "message": message}}}
-        # A kubelet only reports CrashLoopBackOff at its next sync of the pod. To imitate a kubelet, leave the container
-        # in the terminated state for the first half of the back-off delay.
+        # A real kubelet first reports a crashed container as terminated, and reports CrashLoopBackOff a little later.
+        # To imitate that, leave the container in the terminated state for the first half of the restart delay.
         return _when(timestamps[status["name"]] + delay / 2, now, lambda at: waiting)
     due = timestamps[status["name"]] + plan.start_seconds
     return _when(due, now, lambda at: _run(past, at, timestamps, uid, restarts=1))

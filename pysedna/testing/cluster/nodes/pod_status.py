@@ -27,8 +27,8 @@ def is_finished(status: Mapping[str, Any]) -> bool:
 
 def is_removable(metadata: Mapping[str, Any]) -> bool:
     """Return whether the node has to complete the pod's deletion once the pod has stopped."""
-    # A node completes a deletion by deleting the pod again with a grace period of 0. If the grace period is already 0,
-    # the pod is only waiting for its finalizers.
+    # When a terminating pod has stopped, its node sends a final delete request with a grace period of 0. That request
+    # is not needed if the pod's grace period is already 0, because only finalizers can keep such a pod in existence.
     return metadata.get("deletionTimestamp") is not None and metadata.get("deletionGracePeriodSeconds") != 0
 
 

@@ -127,11 +127,12 @@ def _with_rewritten_paths(launch: dict[str, Any], used: Sequence[Mount], hosts: 
     for mount in sorted(used, key=lambda mount: mount.target):
         link = Path(root + mount.target)
         files.make_directory(link.parent)
-        if link.is_symlink():  # a link inside a hostPath volume can be left over from an earlier pod
+        if link.is_symlink():  # hostPath volumes outlive pods, so an earlier pod may have left this link in one
             link.unlink()
         link.symlink_to(mount.source)
     paths = replacements([mount.target for mount in used], root, os.path.exists)
-    # Only replace host names that contain a dot. A short Service name could also be an ordinary word.
+    # Replace only Service host names that contain a dot, such as "web.default". A short name such as "web" could be an
+    # ordinary word in the container's command or environment.
     names = {name: address for name, address in hosts.items() if "." in name}
 
     def other(text: str) -> str:

@@ -76,8 +76,8 @@ def sync_pod(
             wakes.append(step.wake)
         return step.status
 
-    # Discard the IP addresses in the pod's status. If this node was a simulated node before the cluster was restarted,
-    # those addresses are made up.
+    # Discard the IP addresses in the pod's status, because they may be made up. This happens if the node simulated its
+    # pods at first, and the cluster was then restarted with the same node running pods as processes.
     known = {name: value for name, value in (pod.get("status") or {}).items() if name not in ("hostIP", "podIP")}
     before = initial_status({**pod, "status": known}, now, pod_ip=pod_ip, host_ip=host_ip)
     if outdated or not (deleting or _is_done(spec, runs)):
@@ -92,7 +92,10 @@ def sync_pod(
 
 
 def _outdated(pod: Mapping[str, Any], runs: Mapping[str, ContainerRun]) -> set[str]:
-    """Return the names of the containers whose image was edited. Skip containers whose status says terminated."""
+    """Return the names of the containers that were started with an image other than the image in the pod's spec.
+
+    Containers that the pod's status reports as terminated are left out.
+    """
     spec, status = pod["spec"], pod.get("status") or {}
     images = {each["name"]: each.get("image") for each in (*(spec.get("initContainers") or ()), *spec["containers"])}
     reported = (*(status.get(INIT) or ()), *(status.get("containerStatuses") or ()))

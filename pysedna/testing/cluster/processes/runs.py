@@ -90,7 +90,8 @@ def advance(
         return Step(state, start=again) if due <= now else Step(state, wake=due)
     if run.ended is None or not restarts(restart, run.exit_code):
         return Step(state)
-    # As in a kubelet, the crash count is reset if the container ran for at least twice the maximum back-off.
+    # The delay before a restart grows with the number of consecutive crashes. As in a kubelet, this number is reset if
+    # the container ran for at least twice the maximum delay.
     long = run.started is not None and run.ended - run.started >= 2 * backoff[1]
     crashes = 1 if long else run.crashes + 1
     delay = restart_delay(crashes, base=backoff[0], longest=backoff[1])

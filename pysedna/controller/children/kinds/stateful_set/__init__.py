@@ -2,11 +2,10 @@
 
 1. If the manifest asks for a larger volume, nothing is deleted. We enlarge the existing claims, and leave the stored
    claim template unchanged. See `claims`.
-2. With ``replace=True``, a change to any other immutable field replaces the StatefulSet, as soon as that is safe. We
-   call the old StatefulSet the *predecessor*, and the new StatefulSet the *successor*. The successor inherits the
-   fields that other clients have set (see `succession`), and adopts the pods that are compatible with its spec. During
-   the replacement, the pods are *held*: they have a label and an owner reference that tie them to our owner (see
-   `pods`).
+2. With ``replace=True``, a change to any other immutable field replaces the StatefulSet, as soon as that is safe. The
+   new StatefulSet inherits the fields that other clients have set (see `succession`), and adopts the pods that are
+   compatible with its spec. During the replacement, the pods get a label, and an owner reference to the reconciled
+   object, so that we do not lose track of them (see `pods`).
 3. A new StatefulSet may find ownerless pods to adopt, for example after a restore. We create the StatefulSet with
    enough replicas for all of these pods. Otherwise its controller would delete the surplus pods, and with
    ``whenScaled: Delete`` their claims too.
@@ -130,8 +129,8 @@ class StatefulSetRules(KindRules):
         """Prepare for the deletion of `stored`, which is being replaced.
 
         Remove the owner references through which the garbage collector would delete the PersistentVolumeClaims. Save
-        the new StatefulSet in a ControllerRevision, and tie the pods to our owner (see `pods.hold`). If it is not yet
-        safe to replace `stored`, the replacement is postponed.
+        the new StatefulSet in a ControllerRevision. Give each pod a label, and an owner reference to the reconciled
+        object (see `pods.hold`). If it is not yet safe to replace `stored`, the replacement is postponed.
         """
         self._memory.followed_up.pop(child.id, None)
         old = stored.to_dict()
@@ -177,15 +176,15 @@ class StatefulSetRules(KindRules):
         candidates = self._pods(child.id.key, LabelSelector.from_dict(spec["selector"]))
         for pod in candidates if child.owns.replace else ():
             self._client.change(pod, partial(pods.hold_misfit, self._owner.latest, name, spec))
-        # The new StatefulSet will not adopt orphaned pods that match only an earlier selector. But these pods still
-        # show how many replicas the old StatefulSet had.
+        # To find out how many replicas the old StatefulSet had, count its orphaned pods. If the selector has changed,
+        # those pods do not match the new selector. So also list the pods of all StatefulSets in the namespace.
         candidates += self._client.resource(POD).iterate(
             namespace=child.id.key.namespace, label_selector=_POD_OF_ANY_SET, metadata_only=True
         )
         adopted = pods.replicas_to_adopt(name, spec, candidates)
-        # Raise spec.replicas so that the StatefulSet keeps all existing pods, unless the user has changed
-        # ordinals.start. After such a change, more replicas would add pods that are in neither the old nor the new
-        # range of ordinals.
+        # A StatefulSet deletes the pods beyond spec.replicas, so raise spec.replicas to cover all existing pods. Skip
+        # this if the user has changed ordinals.start. With a shifted range of ordinals, extra replicas would create
+        # pods that neither the old nor the new spec asks for.
         if not has_moved and adopted > spec.get("replicas", 1):
             body = body | {"spec": spec | {"replicas": adopted}}
         if self._dry_run:  # a dry run shows the StatefulSet as it will be after the next reconcile
@@ -236,8 +235,8 @@ class StatefulSetRules(KindRules):
             self._client.send(child.kind, child.id, write)
             obstacle = succession.NOT_OBSERVED
         if obstacle:
-            # An earlier attempt to replace the StatefulSet may have tied the pods to our owner. Release the pods,
-            # because we may have to wait a long time until the replacement is safe.
+            # An earlier attempt to replace the StatefulSet may have added our label and an owner reference to the pods.
+            # Remove both, because it may take a long time until the replacement is safe.
             self._release_pods(stored)
             self._poll(child)
             raise Postponed(f"it has to be replaced, but {obstacle}")
@@ -264,8 +263,9 @@ class StatefulSetRules(KindRules):
     def _forget_predecessor(self, stored: Object) -> None:
         """Delete the ControllerRevision in which a replacement has saved the old and the new StatefulSet.
 
-        `stored` may come from a stale cache, and the StatefulSet may have been deleted since. The revision is then
-        still needed to create the new StatefulSet, so keep the revision and raise `Postponed`.
+        The revision can be deleted only if the StatefulSet exists. `stored` may come from a stale cache, so check with
+        the server. If the StatefulSet is gone or terminating, the revision is needed to create the new StatefulSet. In
+        that case, keep the revision and raise `Postponed`.
         """
         if (revision := get_live(self._client.resource(REVISION), succession.revision_key(stored.key))) is not None:
             live = get_live(self._client.resource((stored.api_version, stored.kind)), stored.key)
@@ -312,10 +312,10 @@ class StatefulSetRules(KindRules):
         return self._pod_in_the_way(stored.key, stored.to_dict()["spec"])
 
     def _release_pods(self, stored: Object) -> str:
-        """Clean up the pods that we *held* (labeled and tied to our owner) during a replacement.
+        """Clean up the pods to which a replacement has added the label `HELD_FOR` and an owner reference.
 
         A pod that `stored` has adopted loses that label and owner reference. A pod that `stored` cannot use is deleted.
-        Return a description of a pod that is still held, or "" if there is none.
+        Return a description of a pod that has the label even after this cleanup, or "" if there is none.
         """
         spec, waiting = stored.to_dict()["spec"], ""
         for pod in self._pods(stored.key, f"{HELD_FOR}={stored.name}"):
@@ -462,9 +462,9 @@ class StatefulSetRules(KindRules):
 
 def _state(child: Desired, stored: Object) -> str:
     """Return a value that changes whenever the pods and claims have to be checked again."""
-    # If the StatefulSet's stored claim template has an outdated size, each new claim starts at that size and has to be
-    # enlarged. A claim may be recreated without any change to the StatefulSet's spec. But the claim's pod then
-    # restarts, which changes the StatefulSet's status and thus its resourceVersion. So if a stored size is outdated,
-    # include the StatefulSet's resourceVersion in the result.
+    # After a resize, the stored claim template keeps its old size. So a claim that is deleted and recreated starts too
+    # small, and we have to enlarge it. Claims are not watched, but the claim's pod restarts too, and that changes the
+    # StatefulSet's status. To notice such status changes, include the StatefulSet's resourceVersion in the result
+    # whenever a stored claim template is smaller than desired.
     is_outdated = claims.with_stored_sizes(child, stored) is not child
     return f"{stored.uid} {stored.generation} {child.digest} {stored.resource_version if is_outdated else ''}"

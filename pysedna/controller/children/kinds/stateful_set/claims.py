@@ -53,8 +53,9 @@ def check_sizes(child: Desired) -> None:
 def with_stored_sizes(child: Desired, stored: Object) -> Desired:
     """Return `child` with the sizes of the claim templates in `stored`, so that the server accepts the update.
 
-    If the manifest asks for less than the stored size, we keep the manifest's size, and the server rejects the update.
-    The update still succeeds if the stored size is larger only because admission control has raised it.
+    Only a size that is larger than the stored size is replaced. A smaller size stays in the manifest, so that the
+    server rejects the attempt to shrink the volume. However, the stored size may be larger only because admission
+    control has raised it. In that case, `plan.after_rejection` retries with the stored size, and the update succeeds.
     """
     spec, present = child.manifest.get("spec", {}), templates(stored["spec"])
 
@@ -99,7 +100,8 @@ def resize(owner: Owner, template: JsonView, claim: Object) -> Write | None:
 
     :raises TemporaryError: the claim needs a resize, but has the annotation pysedna.io/paused
     """
-    # Kubernetes lets us lower the requested size of a claim as long as the claim's pending resize has not succeeded.
+    # The user may lower a size that we have requested but that the storage has not provided yet. Kubernetes allows
+    # this, so pass the lower size on to the claim.
     takes_back = _requested(owner, claim) > size(template) and _lacks_capacity(claim, template)
     if size(claim) >= size(template) and not takes_back:
         return None

@@ -1,10 +1,12 @@
 """Pure functions that decide what happens to the pods of a StatefulSet that is replaced.
 
-The operator may be killed between deleting the StatefulSet and creating it again, and the owner may be edited or
-deleted meanwhile. So we first *hold* each pod, by giving it a label and an owner reference. The label lets us find the
-pod again. The reference makes the garbage collector delete the pod together with our owner. Once the new StatefulSet
-exists, we delete each pod that the StatefulSet cannot use. When the StatefulSet has adopted the other pods, we
-*release* them by removing the label and the reference.
+The operator may be killed between deleting the StatefulSet and creating it again. The StatefulSet's owner (the
+reconciled object) may be edited or deleted meanwhile. So before the deletion, we give each pod the label `HELD_FOR` and
+an owner reference to the reconciled object. The label lets us find the pod later. The reference makes the garbage
+collector delete the pod if the reconciled object is deleted.
+
+Once the new StatefulSet exists, we delete each pod that it cannot use. When it has adopted the other pods, we remove
+the label and the reference from them.
 """
 
 from __future__ import annotations
@@ -81,7 +83,7 @@ def replicas_to_adopt(name: str, spec: Json, pods: Iterable[Object]) -> int:
 
 
 def hold(owner: Owner, stateful_set: Object, pod: Object) -> Write | None:
-    """Return the write that holds a pod (labels it and ties it to `owner`) while `stateful_set` is replaced.
+    """Return the write that gives `pod` the label `HELD_FOR` and a reference to `owner`, before a replacement.
 
     Return None if `stateful_set` is not the pod's controller.
     """
@@ -91,10 +93,11 @@ def hold(owner: Owner, stateful_set: Object, pod: Object) -> Write | None:
 
 
 def hold_misfit(owner: Owner, name: str, spec: Json, pod: Object) -> Write | None:
-    """Return the write that holds an ownerless pod, if the new StatefulSet cannot use the pod.
+    """Return the write that marks an ownerless pod for later deletion, if the new StatefulSet cannot use the pod.
 
-    The StatefulSet would adopt such a pod, but could not repair it. So we hold the pod, which means that we label it
-    and tie it to `owner`. The function `let_go` can then delete the pod later.
+    The StatefulSet would adopt such a pod, but could not repair it. The write gives the pod the label `HELD_FOR` and a
+    reference to `owner`. Once the StatefulSet exists, pods with this label are passed to `let_go`, which deletes them
+    if they do not fit the StatefulSet's spec.
     """
     is_due = _is_adoptable(name, pod) and tracking.HELD_FOR not in pod.labels and misfit(pod.to_dict(), spec)
     return _hold(owner, name, pod) if is_due else None

@@ -18,9 +18,10 @@ reconcile function sees no StatefulSet, and would have to guess every field that
 Until the successor is created, we save it in a ControllerRevision, together with the predecessor. Saving it in an
 annotation of the owner would be unsafe, because anyone who can edit the owner could then put any field into the pods.
 
-An annotation of the owner, the *record*, lists only the names of the StatefulSets whose replacement has begun. If the
-record does not list a StatefulSet, its ControllerRevision is left over from another owner, and we ignore it. If the
-StatefulSet is no longer desired, the record also lets us find the pods that the replacement has left (see `pods`).
+An annotation of the owner lists the names of the StatefulSets whose replacement has begun. If we find a
+ControllerRevision for a StatefulSet that this annotation does not list, the revision is left over from another owner,
+and we ignore it. A StatefulSet may also stop being desired in the middle of its replacement. The annotation then lets
+us find the pods that it has left behind (see `pods`).
 """
 
 from __future__ import annotations
@@ -46,9 +47,10 @@ REVISION = GroupVersionKind("apps/v1", "ControllerRevision")
 NOT_OBSERVED = "its controller has not seen its latest spec yet"
 
 _POLICY = "persistentVolumeClaimRetentionPolicy"
-# The field manager with which we change a StatefulSet's retention policy before a replacement. It differs from the
-# reconciler's field manager, so the reconciler treats the changed policy as drift. If the user reverts the manifest so
-# that no replacement is needed, the reconciler repairs that drift, and thereby restores the manifest's policy.
+# Before a replacement, we set a StatefulSet's claim retention policy to Retain, and use this field manager for that
+# write. The reconciler has a different field manager, so to the reconciler the write looks like another client's edit.
+# If the user cancels the replacement by reverting the manifest, the reconciler undoes that edit like any other, which
+# restores the policy from the manifest.
 _MANAGER = "pysedna-replacement"
 _NAME = re.compile(r"[a-z0-9][a-z0-9.-]*")
 # A special value of the annotation that normally holds the manifest's digest. It means that we have created the
@@ -118,8 +120,8 @@ def has_status_of_predecessor(stored: Object) -> bool:
 def retain_claims(manager: str, stored: Object) -> Write | None:
     """Return the write that changes ``whenDeleted: Delete`` to Retain, or None if `stored` does not have that policy.
 
-    If a client other than `manager` has set the policy Delete, applying our manifest will not restore that policy
-    later. In that case, the returned write also saves the policy in an annotation of the StatefulSet.
+    The policy Delete has to be restored later. If it comes from our manifest (its field manager is `manager`), the next
+    apply restores it. If another client has set it, the returned write saves it in an annotation of the StatefulSet.
     """
     if stored["spec"].get(_POLICY, {}).get("whenDeleted") != "Delete":
         return None
@@ -172,12 +174,12 @@ def saved_in(revision: Object | None, owner: Owner) -> Saved | None:
 def choices(owner: Owner, body: Json, saved: Saved) -> list[Json]:
     """Return the bodies from which a StatefulSet can be created again during a replacement, the best choice first.
 
-    The best choice is normally the new StatefulSet that we saved before the deletion (`Saved.successor`). `body` is the
-    manifest of this reconcile. That manifest may contain guesses, because the reconcile function had no StatefulSet to
-    read, so `body` is the last choice. Normally the manifest is applied only after the StatefulSet has been created.
+    There are three candidates: the new StatefulSet that we saved before deleting the old one, the saved old
+    StatefulSet, and `body`, which is the manifest of the current reconcile. Normally they are returned in this order.
+    `body` comes last because it may contain guesses: the reconcile function had no StatefulSet to read values from.
 
-    However, the user may have changed the manifest since the deletion. The saved successor is then outdated, and could
-    restart pods or delete claims. In that case, the best choice is to restore the old StatefulSet.
+    If the user has changed the manifest since the deletion, the saved new StatefulSet is outdated. Creating it could
+    restart pods or delete claims, so it is left out, and the old StatefulSet is the best choice.
     """
     old, new = saved.predecessor, saved.successor
     was, would = (replacement(Object.from_dict(old), each).outcome for each in (new, body))
@@ -189,10 +191,10 @@ def choices(owner: Owner, body: Json, saved: Saved) -> list[Json]:
 def retaining_claims(body: Json, desired_spec: Json) -> Json:
     """Return `body` with ``whenDeleted: Delete`` changed to Retain. With any other policy, return `body` itself.
 
-    If the owner is deleted with ``--cascade=orphan`` just before we create the StatefulSet, the garbage collector
-    deletes the new StatefulSet. With the policy Delete, that would delete the existing claims too. So we create the
-    StatefulSet with Retain. Before we send the next write to the StatefulSet (see the function `disown`), we check that
-    the owner still exists. The policy Delete is then restored, as it is after a write of the function `retain_claims`.
+    The owner might be deleted with ``--cascade=orphan`` just before we create the StatefulSet. The new StatefulSet
+    would refer to an owner that no longer exists, so the garbage collector would delete it. With the policy Delete,
+    the existing claims would be deleted too, although the user asked to keep them. So we create the StatefulSet with
+    Retain. The policy Delete is restored later, after we have checked that the owner has not been deleted.
     """
     if (policy := body["spec"].get(_POLICY, {})).get("whenDeleted") != "Delete":
         return body
@@ -243,9 +245,9 @@ def disown(owner: Owner, child: Desired, stored: Object, saved: Saved | None) ->
 
     If we kept managing these fields, our next apply would remove them.
 
-    The write also clears the annotation with the manifest's digest, so that the *next* reconcile applies its manifest.
-    The current reconcile must not apply the manifest, because the reconcile function has not seen the StatefulSet and
-    may have guessed the replicas.
+    The write also clears the annotation with the manifest's digest, which makes the *next* reconcile apply its
+    manifest. The manifest of the current reconcile must not be applied. It was computed while the StatefulSet did not
+    exist, so the reconcile function could not read values such as the replicas, and may have guessed them.
     """
     manifest, present, entries = plan.body_of(owner, child, stored), stored.to_dict(), None
     if saved is not None and _parts(present) == _parts(saved.successor):

@@ -30,7 +30,9 @@ if TYPE_CHECKING:
     from pysedna.testing.cluster.processes.shim.descendants import adopt, kill_all, memory_used
     from pysedna.testing.cluster.processes.shim.log import Log
     from pysedna.testing.cluster.processes.shim.pidfd import pidfd_open, pidfd_send_signal
-else:  # This directory is on sys.path. Import from it, because importing the package would load the whole cluster.
+else:
+    # This directory is run as a script, so it is on sys.path. Import the sibling modules by their short names, because
+    # importing them through `pysedna.testing.cluster` would load the code of the whole cluster.
     import spawn
     from addresses import Addresses
     from descendants import adopt, kill_all, memory_used
@@ -96,7 +98,8 @@ def _supervise(container: spawn.Started, log: Log, addresses: Addresses, limit: 
 def _read_line() -> str:
     """Return the next line of standard input, or "" at the end of the input.
 
-    The read is unbuffered, so that `poll` still reports any input that follows the line.
+    The caller waits for input with `poll`, which cannot see data in Python's buffers. This function therefore reads
+    without buffering, and leaves all following lines in the pipe.
     """
     line = b""
     while not line.endswith(b"\n") and (byte := os.read(0, 1)):

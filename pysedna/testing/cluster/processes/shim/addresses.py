@@ -102,8 +102,9 @@ class Addresses:
             return (4, self._own) if own else (0, b"")
         offset, change = replacement(address, self._own)
         if change and family == _socket.AF_INET6 and _is_ipv6_only(thread, descriptor):
-            # An IPv6-only socket cannot bind to the pod's IPv4 address. The container's program normally has a separate
-            # IPv4 socket as well, so it is harmless to bind the IPv6 socket to any free port on ::1.
+            # An IPv6-only socket cannot bind to the pod's IPv4 address, so bind it to any free port on ::1. Clients
+            # will not find that port. This is usually no problem, because a program with an IPv6-only socket normally
+            # listens on a separate IPv4 socket too.
             return 2, b"\0" * 6 + _LOCALHOST_6
         if change:
             os.close(os.open(file, os.O_CREAT, 0o600))

@@ -18,8 +18,9 @@ def adopt() -> None:
 def kill_all() -> None:
     """Kill all descendants and wait until they have ended.
 
-    Scanning the whole process tree is too slow to catch a process that keeps forking and exiting. Each round of the
-    loop therefore only kills the direct children of this process.
+    This function repeatedly kills the direct children of this process until none are left. That reaches all
+    descendants, because `adopt` makes this process the parent of every orphaned descendant. Scanning the whole process
+    tree would be too slow to catch a process that keeps forking and exiting.
     """
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
     while True:
@@ -31,7 +32,7 @@ def kill_all() -> None:
                 pass
         except ChildProcessError:
             return
-        # The children of the killed processes become our children, and the next round kills them.
+        # The children of the killed processes become children of this process. The next iteration kills them.
         signal.sigtimedwait([signal.SIGCHLD], 0.01)  # type: ignore[attr-defined,unused-ignore]  # Linux only
 
 

@@ -36,8 +36,8 @@ def enter_private_mounts(root: str, mounts: Sequence[tuple[str, str, bool]]) -> 
     _mirror("/", root, mirrored)
     found = sorted((os.path.realpath(target), source, read_only) for source, target, read_only in mounts)
     targets = [target for target, _, _ in found]
-    # Create all mount points before mounting any volume. To create a mount point, the function `_place` unmounts and
-    # rebuilds its parent directories, which would remove any volume that was already mounted below those directories.
+    # To create a mount point, `_place` unmounts and rebuilds the mount point's parent directories. That would remove
+    # any volume that is already mounted below those directories. So create all mount points before mounting any volume.
     for target, source, _ in found:
         if not any(target.startswith(f"{other}/") for other in targets):
             _place(root, target, mirrored, directory=os.path.isdir(source))
@@ -91,7 +91,9 @@ def _place(root: str, target: str, mirrored: set[str], *, directory: bool) -> No
         if not os.path.lexists(root + parent):
             os.mkdir(root + parent)
             mirrored.add(parent)
-        elif parent not in mirrored:  # `parent` is still a bind mount of a real directory, which we must not modify
+        elif parent not in mirrored:
+            # `parent` is a bind mount of a real directory, so creating a file in it would change the real file system.
+            # Replace the mount with a directory in our tmpfs that shows the same entries.
             _call("umount2", root + parent, _DETACH)
             _mirror(parent, root + parent, mirrored)
     _create(root + target, directory=directory)
