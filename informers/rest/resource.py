@@ -482,10 +482,10 @@ class Resource(Generic[ModelT]):
         :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises ConflictError: the object has changed
         :raises NotFoundError: the object does not exist
-        :raises ValueError: `obj` lacks its name, namespace or resourceVersion. The error is also raised if `obj` is a
-            model, and an item of a stored list has fields that the model class does not declare, but cannot be matched
-            to any item in `obj`. The caller may have edited the item or removed it, so it is unclear whether to keep
-            the undeclared fields
+        :raises ValueError: `obj` lacks its name, namespace or resourceVersion. If `obj` is a model, there is a second
+            cause: the stored object has a list item with fields that the model class does not declare, and no item in
+            `obj` matches that stored item. This method cannot tell whether the caller has edited or removed the stored
+            item, so it does not know whether to keep the undeclared fields
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())

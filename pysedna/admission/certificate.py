@@ -20,7 +20,8 @@ class Certificate:
     `context`, which reloads the files if they have changed. If only one of the two files has been replaced so far, the
     key does not match the certificate, and the last valid pair stays in use.
 
-    :param certificate: the path of the certificate file, which may also contain intermediate certificates after it
+    :param certificate: the path of the file with the server's certificate, optionally followed by intermediate
+        certificates
     :param key: the path of the unencrypted private key
     :raises OSError: a file cannot be read, or the key does not belong to the certificate
     """

@@ -96,7 +96,7 @@ _ANY_ROOM = "Compare what the job's template asks for with the nodes."
 
 
 def shared_causes(message: str, job: Job, since: str) -> list[Finding]:
-    """Return a finding for each cause in a job's error message that can also affect other jobs."""
+    """Search a job's error message for problems that other jobs can have too, and return a `Finding` for each."""
     found = {}
     for rule in _RULES:
         for match in re.finditer(rule.pattern, message, re.DOTALL):

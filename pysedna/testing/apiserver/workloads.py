@@ -117,7 +117,7 @@ def terminations(objects: Sequence[Json]) -> Iterator[Move]:
 
 
 def is_broken(pod: Json) -> bool:
-    """Return whether the pod cannot start, because its spec contains the string `BROKEN` ("cannot-start")."""
+    """Return whether the pod cannot start, because it is unschedulable or a container contains "cannot-start"."""
     return is_unschedulable(pod) or BROKEN in json.dumps([*map(pod["spec"].get, ("initContainers", "containers"))])
 
 
