@@ -9,7 +9,6 @@ Each is started when the first test of a process needs it, and shared by the tes
 from __future__ import annotations
 
 import gc
-import json
 import os
 import secrets
 import signal
@@ -28,7 +27,7 @@ from pysedna.testing import BinariesMissingError, ControlPlane, Settings, self_s
 from pysedna.testing.cluster import LocalCluster
 from pysedna.testing.cluster.controllers import setup_nodes
 from pysedna.testing.control_plane.binaries import cache_directory
-from tests.support.cluster import Cluster
+from tests.support.cluster import Cluster, kubernetes_version
 from tests.support.managers import RunningManager
 from tests.support.ports import reserve_port
 from tests.support.request_time import RequestTime
@@ -136,8 +135,7 @@ def cluster(request: pytest.FixtureRequest) -> Cluster:
 @pytest.fixture
 def server_version(cluster: Cluster) -> tuple[int, int]:
     """The Kubernetes version of `cluster`. Tests expect the exact answers of (1, 37), and allow for older servers."""
-    version = json.loads(cluster.client.raw("GET", "/version"))
-    return int(version["major"]), int(version["minor"].rstrip("+"))
+    return kubernetes_version(cluster.client)
 
 
 @pytest.fixture

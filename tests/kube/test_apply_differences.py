@@ -19,6 +19,7 @@ from informers.objects.views import Json
 from pysedna.testing import BinariesMissingError, ControlPlane
 from pysedna.testing.cluster import LocalCluster
 from tests.kube.random_writes import KINDS, Kind, Write, definition, writes
+from tests.support.cluster import kubernetes_version
 
 pytestmark = [pytest.mark.kube, pytest.mark.timeout(600)]
 
@@ -50,6 +51,8 @@ def servers() -> Iterator[tuple[Client, Client]]:
 
 @pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.name)
 def test_random_writes_have_the_same_results(servers: tuple[Client, Client], kind: Kind) -> None:
+    if kind.name in ("Pod", "Deployment") and kubernetes_version(servers[0]) < (1, 34):
+        pytest.skip("older servers give pods no generation, and pod templates a creationTimestamp of null")
     for number in range(OBJECTS):
         for server in servers:
             _remove(server, kind)

@@ -115,7 +115,8 @@ def test_a_webhook_behind_a_service_without_endpoints_is_not_called(
     try:
         config_maps = control_plane.client.resource("v1", "ConfigMap")
         create = partial(config_maps.create, {"metadata": metadata}, dry_run=True)
-        eventually(lambda: 'no endpoints available for service "hook"' in refusal(create))
+        messages = ('no endpoints available for service "hook"', 'endpoints "hook" not found')  # the second is of 1.32
+        eventually(lambda: any(message in refusal(create) for message in messages))
     finally:
         configurations.delete(own_namespace)
 

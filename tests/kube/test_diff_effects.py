@@ -19,7 +19,7 @@ CONTROLLERS = "statefulset deployment replicaset garbage-collector serviceaccoun
 POD, CLAIM = ("v1", "Pod"), ("v1", "PersistentVolumeClaim")
 RUNNING = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
 DISK = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-IMAGE, OTHER = workload("db", "db:2"), {"revisionHistoryLimit": 3}
+IMAGE, OTHER = workload("db", "db:2"), {"minReadySeconds": 1}
 ON_DELETE = {"updateStrategy": {"type": "OnDelete"}}
 RESTART, STOP, DATA = Effect.RESTART, Effect.STOP, Effect.DELETE_DATA
 

@@ -23,6 +23,7 @@ from pysedna.controller.children.tracking import HELD_FOR, PAUSED
 from pysedna.testing import ControlPlane, reconcile_once
 from tests.controller.children.apps import APP, MAP, POD, STATEFUL_SET, App, Json, child, condition, definition, naming
 from tests.controller.children.test_replacement import claim, database
+from tests.support.cluster import kubernetes_version
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.kube
@@ -262,11 +263,9 @@ def partition(number: int) -> Json:
 def test_the_successor_keeps_what_others_have_set_and_restarts_no_pod(plane: ControlPlane, has_managers: bool) -> None:
     db, new = Database(plane), manifest(**PARALLEL)
     containers = [{"name": "main", "env": [{"name": "DEBUG", "value": "1"}]}, {"name": "proxy", "image": "proxy:1"}]
-    spec = {
-        "minReadySeconds": 0,
-        "revisionHistoryLimit": 3,
-        "template": RESTARTED | {"spec": {"containers": containers}},
-    }
+    spec = {"minReadySeconds": 0, "template": RESTARTED | {"spec": {"containers": containers}}}
+    if kubernetes_version(plane.client) >= (1, 34):  # on older servers, this field is immutable
+        spec["revisionHistoryLimit"] = 3
     db.edit(STATEFUL_SET, {"metadata": {"labels": {"team": "data"}}, "spec": spec}, type="strategic")
     if not has_managers:
         db.edit(STATEFUL_SET, {"metadata": {"managedFields": [{}]}})

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Mapping
 from typing import Any, Protocol
 
@@ -47,3 +48,9 @@ class Cluster(Protocol):
 
     def drop_watches(self) -> None:
         """End all open watches, as a restart of the API server or a network failure would."""
+
+
+def kubernetes_version(client: Client) -> tuple[int, int]:
+    """Return the major and the minor version of the API server."""
+    version = json.loads(client.raw("GET", "/version"))
+    return int(version["major"]), int(version["minor"].rstrip("+"))

@@ -177,7 +177,9 @@ def test_options_that_contradict_each_other_are_422(api: Api, maps: str, query: 
     assert answer.causes == [cause]
 
 
-def test_an_invalid_resource_version_is_400(api: Api, maps: str) -> None:
+def test_an_invalid_resource_version_is_400(api: Api, maps: str, server_version: tuple[int, int]) -> None:
+    if server_version < (1, 34):
+        pytest.skip("older servers answer with 500")
     for text in ("abc", "-1"):
         message = api.get(maps, resourceVersion=text).refused(400, "BadRequest")["message"]
         assert message.startswith(f'invalid resource version: resourceVersion: Invalid value: "{text}": ')

@@ -101,14 +101,17 @@ def test_deleting_an_object_with_a_finalizer_sends_modified_and_then_deleted(api
     assert int(gone["object"]["metadata"]["resourceVersion"]) > int(marked["object"]["metadata"]["resourceVersion"])
 
 
-def test_deleting_a_pod_without_a_grace_period_sends_modified_and_then_deleted(api: Api, pods: str) -> None:
+def test_deleting_a_pod_without_a_grace_period_sends_modified_and_then_deleted(
+    api: Api, pods: str, server_version: tuple[int, int]
+) -> None:
     for spec, query in [({}, {}), ({"nodeName": "n1"}, {"gracePeriodSeconds": "0"})]:
         stream = api.watch(pods, resourceVersion=api.post(pods, unscheduled_pod("a", **spec)).version)
         answer = api.delete(f"{pods}/a", **query)
         assert (answer.json["kind"], answer.metadata["deletionGracePeriodSeconds"]) == ("Pod", 0)
         events = [stream.next() for _ in "md"]
         assert [event["type"] for event in events] == ["MODIFIED", "DELETED"]
-        assert [event["object"]["metadata"]["generation"] for event in events] == [2, 2]
+        if server_version >= (1, 34):  # on older servers, a pod has no generation
+            assert [event["object"]["metadata"]["generation"] for event in events] == [2, 2]
         assert all(event["object"]["metadata"]["deletionGracePeriodSeconds"] == 0 for event in events)
 
 
@@ -257,7 +260,7 @@ def test_send_initial_events_false_skips_the_existing_objects(api: Api, maps: st
 
 
 @pytest.mark.slow
-def test_bookmarks_carry_only_the_version(api: Api, maps: str) -> None:
+def test_bookmarks_carry_only_the_version(api: Api, maps: str, server_version: tuple[int, int]) -> None:
     begin = start(api, maps)
     add(api, maps, "a", on="no")
     events: list[Json] = []
@@ -267,6 +270,8 @@ def test_bookmarks_carry_only_the_version(api: Api, maps: str) -> None:
         )
     assert {event["type"] for event in events} == {"BOOKMARK"}
     for event in events:
+        if server_version < (1, 34):  # older servers add a creationTimestamp of null
+            assert event["object"]["metadata"].pop("creationTimestamp", None) is None
         assert (event["object"]["kind"], list(event["object"]["metadata"])) == ("ConfigMap", ["resourceVersion"])
     last = events[-1]["object"]["metadata"]["resourceVersion"]
     assert int(last) > int(begin)

@@ -115,7 +115,9 @@ def test_the_main_endpoint_leaves_the_status_alone(api: RawClient, apps: str) ->
     assert "collisionCount" not in current["status"]
 
 
-def test_the_status_subresource_leaves_the_rest_alone(api: RawClient, core: str) -> None:
+def test_the_status_subresource_leaves_the_rest_alone(
+    api: RawClient, core: str, server_version: tuple[int, int]
+) -> None:
     made = api.create(f"{core}/pods", bound_pod())
     changed = {
         **made,
@@ -126,7 +128,8 @@ def test_the_status_subresource_leaves_the_rest_alone(api: RawClient, core: str)
     assert written["status"]["phase"] == "Running"
     assert written["status"]["podIP"] == "10.1.2.3"
     assert written["spec"] == made["spec"]
-    assert written["metadata"]["generation"] == made["metadata"]["generation"]
+    if server_version >= (1, 34):  # on older servers, a pod has no generation
+        assert written["metadata"]["generation"] == made["metadata"]["generation"]
     assert api.get(f"{core}/pods/p") == api.get(f"{core}/pods/p/status") == written
     old = api.replace(f"{core}/pods/p/status", made)
     assert (old["code"], old["reason"]) == (409, "Conflict")

@@ -171,7 +171,7 @@ def test_dry_run_answers_as_if_it_were_done_and_does_nothing(api: RawClient, cor
     assert api.get(f"{maps}/a") == made
 
 
-def test_a_dry_run_value_other_than_all_is_refused(api: RawClient, core: str) -> None:
+def test_a_dry_run_value_other_than_all_is_refused(api: RawClient, core: str, server_version: tuple[int, int]) -> None:
     said = api.create(f"{core}/configmaps", {"metadata": {"name": "a"}}, dryRun="Some")
     assert (said["code"], said["reason"]) == (422, "Invalid")
     cause = {
@@ -179,4 +179,6 @@ def test_a_dry_run_value_other_than_all_is_refused(api: RawClient, core: str) ->
         "message": 'Unsupported value: ["Some"]: supported values: "All"',
         "field": "dryRun",
     }
+    if server_version < (1, 34):  # older servers print the value in the syntax of Go
+        cause["message"] = cause["message"].replace('["Some"]', '[]string{"Some"}')
     assert said["details"]["causes"] == [cause]

@@ -119,13 +119,16 @@ def test_marking_an_object_moves_its_generation(api: RawClient, apps: str) -> No
     assert api.merge(f"{apps}/replicasets/d", {"metadata": {"finalizers": None}})["metadata"]["generation"] == 2
 
 
-def test_a_scheduled_pod_gets_a_grace_period_that_can_only_be_shortened(api: RawClient, core: str) -> None:
+def test_a_scheduled_pod_gets_a_grace_period_that_can_only_be_shortened(
+    api: RawClient, core: str, server_version: tuple[int, int]
+) -> None:
     path = f"{core}/pods/p"
     api.create(f"{core}/pods", bound_pod(terminationGracePeriodSeconds=300))
     marked = api.delete(path)
     assert marked["metadata"]["deletionGracePeriodSeconds"] == 300
     assert 299 <= _seconds_left(marked["metadata"]) <= 310
-    assert marked["metadata"]["generation"] == 2
+    if server_version >= (1, 34):  # on older servers, a pod has no generation
+        assert marked["metadata"]["generation"] == 2
 
     assert api.delete(path, {"gracePeriodSeconds": 400})["metadata"]["deletionGracePeriodSeconds"] == 300
     shorter = api.delete(path, gracePeriodSeconds="100")

@@ -452,17 +452,18 @@ def test_a_rule_may_name_its_field_and_reason(api: RawClient, define: Define, wi
 
 
 def test_rules_with_the_libraries_of_kubernetes_let_valid_objects_pass(
-    api: RawClient, define: Define, widget: Make
+    api: RawClient, define: Define, widget: Make, server_version: tuple[int, int]
 ) -> None:
     rules = [
         "isURL(self.url) && !isIP(self.url)",
         "quantity('1Gi').isInteger()",
         "self.sizes.isSorted() && self.sizes.sum() == 3",
         "self.sizes.indexOf(2) == 1",
-        "self.sizes.all(index, size, index < size)",
         "sets.contains(self.sizes, [1])",
         "self.timeout > duration('1s')",
     ]
+    if server_version >= (1, 34):  # older servers lack macros with two variables
+        rules.append("self.sizes.all(index, size, index < size)")
     spec = _object(
         url={**STRING, "maxLength": 99},
         sizes={"type": "array", "items": INTEGER, "maxItems": 9},

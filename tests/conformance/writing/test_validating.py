@@ -138,6 +138,8 @@ def test_an_invalid_object_is_refused_with_the_field_and_the_value(
     assert f"{field}: " in caught.value.message
     if kind == "Service" and server_version < (1, 37):
         message = f'Invalid value: "{name}": '  # older servers have a stricter rule, DNS-1035
+    if kind == "Deployment" and server_version < (1, 34):
+        message = message.partition("}: ")[2]  # older servers print the value in the syntax of Go
     assert message in caught.value.message
 
 
