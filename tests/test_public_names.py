@@ -106,7 +106,8 @@ def signature(value: Any) -> Iterator[str]:
     for word in words(str(hints)):
         named = getattr(sys.modules[value.__module__], word, None)
         yield from words(f"{word} {get_args(named)}")
-        if is_typeddict(named):  # keyword arguments
+        # A TypedDict lists keyword arguments. From Python 3.14 on, its annotations also name the class itself.
+        if is_typeddict(named) and named is not value:
             yield from signature(named)
 
 

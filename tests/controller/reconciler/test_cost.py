@@ -7,6 +7,7 @@ import base64
 import logging
 import sys
 from types import FrameType
+from typing import Any
 
 import msgspec
 import pytest
@@ -20,6 +21,8 @@ from tests.support.waiting import TIMEOUT
 MOST_CALLS = 1500
 # Before Python 3.12, each of these is a call too.
 INLINED = ("<listcomp>", "<dictcomp>", "<setcomp>")
+# Only Python 3.14 and newer report a call when a `with` statement acquires a lock.
+IMPLICIT = ("__enter__",)
 
 
 class PageSpec(msgspec.Struct):
@@ -44,8 +47,9 @@ def setup(manager: Manager) -> Controller:
 
 @pytest.mark.own_process  # tracing, once it has been configured, would add calls
 def test_an_unchanged_object_with_two_children_needs_few_calls(caplog: pytest.LogCaptureFixture) -> None:
-    def count(frame: FrameType, event: str, argument: object) -> None:
-        if event == "c_call" or (event == "call" and frame.f_code.co_name not in INLINED):
+    def count(frame: FrameType, event: str, argument: Any) -> None:
+        is_built_in = event == "c_call" and argument.__name__ not in IMPLICIT
+        if is_built_in or (event == "call" and frame.f_code.co_name not in INLINED):
             calls.append(frame.f_code.co_name)
 
     caplog.set_level(logging.INFO)
