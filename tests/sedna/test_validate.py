@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import cache
 from pathlib import Path
+from string import Template
 
 import pytest
 from click.testing import CliRunner
@@ -120,9 +121,12 @@ def test_times_and_dates_without_quotes_are_text_and_aliases_keep_their_type() -
 
 
 @pytest.mark.slow
-def test_samples_examples_and_deployments_are_valid() -> None:
-    folders = ("tests/sedna/api/samples", "examples", "deploy")
-    files = [str(path) for folder in folders for path in (ROOT / folder).glob("*.yaml")]
+def test_samples_examples_and_deployments_are_valid(tmp_path: Path) -> None:
+    # The samples have placeholders, which a user replaces and which `validate` would report.
+    values = {"DATA_NODE": "data", "EDGE_NODE": "edge", "CLOUD_NODE": "cloud", "data_url": "/data/index.txt"}
+    for sample in (ROOT / "tests/sedna/api/samples").glob("*.yaml"):
+        (tmp_path / sample.name).write_text(Template(sample.read_text()).safe_substitute(values))
+    files = [str(path) for folder in (tmp_path, ROOT / "examples", ROOT / "deploy") for path in folder.glob("*.yaml")]
     result = CliRunner().invoke(cli, ["validate", *files])
     assert (result.exit_code, result.stdout, result.stderr) == (0, "", "no mistakes found\n")
 
