@@ -191,7 +191,7 @@ def test_an_unintended_deletion_is_reported_although_the_child_is_recreated() ->
 
         operator(reconcile, CONFIG_MAP)(manager)
 
-    assert "Now ConfigMap/default/a has been deleted" in report(setup, "crash")
+    assert "Now ConfigMap/default/a was deleted, unlike in the run without faults" in report(setup, "crash")
 
 
 def test_a_password_must_survive_a_crash() -> None:

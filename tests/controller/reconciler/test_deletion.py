@@ -145,7 +145,7 @@ def test_assert_converges_accepts_only_the_leftovers_that_the_operator_has_warne
     def delete(client: Client) -> None:
         client.resource(APP).delete("default/a")
 
-    with nullcontext() if is_child else pytest.raises(AssertionError, match=r"after deletion:\n\+ ClusterRole/extra"):
+    with nullcontext() if is_child else pytest.raises(AssertionError, match=r"the deletion:\n\+ ClusterRole/extra"):
         assert_converges(setup, [create, delete], kinds=[definition()])
 
 
