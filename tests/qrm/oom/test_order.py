@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from qrm.oom.order import (
@@ -131,6 +131,7 @@ NATIVE = st.sampled_from([1000, 999, 900, 500, 3, 0, -997, EXEMPT])
 
 
 @given(st.lists(st.tuples(PRIORITIES, NATIVE, st.integers(1, 16 << 10)), min_size=1, max_size=8))
+@example([(300, 1000, 486), (0, 1000, 1)])
 def test_the_next_victim_always_has_the_lowest_priority(pods: list[tuple[int, int, int]]) -> None:
     containers = [
         Container(str(name), priority, native, used << 20) for name, (priority, native, used) in enumerate(pods)
@@ -138,7 +139,8 @@ def test_the_next_victim_always_has_the_lowest_priority(pods: list[tuple[int, in
     values = adjustments(containers)
     assert all(EXEMPT < value <= 1000 for value in values.values())
     if values:
-        total = sum(container.used for container in values)  # whatever they use at the time
+        # The containers may use any amount, but not the last 1000 pages, which the kernel's rounding ignores.
+        total = sum(container.used for container in values) + 1000 * 4096
         killed = max(values, key=lambda each: points(each.used, values[each], total))
         assert killed.priority == min(container.priority for container in values)
 
