@@ -2,7 +2,8 @@
 
 The kernel kills the process with the most points. A process gets points for the memory that it uses. Each unit of its
 `oom_score_adj` adds as many points as one thousandth of all memory. So a process with the value 1000 has more points
-than any process with the value 0, no matter how much memory the latter uses.
+than any process with the value 0, no matter how much memory the latter uses. There is one exception, because the kernel
+rounds the thousandth down to whole pages: a process that holds all but the last 1000 pages (4 MB) can have more points.
 
 The containers with the lowest priority are called the victims, because the kernel should kill them next. Their
 `oom_score_adj` values are all raised by the same amount. The amount is chosen so that, in at least one victim, every
