@@ -112,7 +112,7 @@ class Cluster(RuleBasedStateMachine):
         self.origins: dict[str, Origin] = {}  # by uid
         self.endings: dict[str, str] = {}  # how each App was deleted, by uid
         self.excused: set[str] = set()  # Apps whose edited children have passed to another one
-        self.doubtful: set[str] = set()  # Apps that were being deleted at a start, without a record of a cascade
+        self.doubtful: set[str] = set()  # Apps of which an operator cannot know whether their deletion cascades
         self.saved: list[tuple[Json, Origin | None]] = []
         self.restoring: list[Callable[[], None]] = []
         self.actor: Program | str = "user"
@@ -399,6 +399,9 @@ class Cluster(RuleBasedStateMachine):
         body = obj | {"metadata": metadata | {"name": key.name, "namespace": key.namespace}, "status": None}
         with suppress(AlreadyExistsError):
             created = self.resource(obj).create(body, field_manager="velero")
+            if not references:  # the object looks like a child that the deletion of its App has orphaned
+                apps = [app for app in self.unrecorded_deletions() if key_of(app).namespace == key.namespace]
+                self.doubtful.update(map(uid_of, apps))
             if origin and origin.key == key and origin.owner not in self.endings:
                 self.origins[created.uid] = replace(origin, edited=True)
             if managed_fields and (entries := obj["metadata"].get("managedFields")):
@@ -420,12 +423,18 @@ class Cluster(RuleBasedStateMachine):
         self.world.collect_garbage()
         self.actor = "user"
 
+    def unrecorded_deletions(self) -> list[Json]:
+        """Return the objects that are being deleted, and in which no operator has recorded a cascade yet."""
+        return [
+            app
+            for app in filter(is_deleted, self.objects.values())
+            if app["metadata"].get("annotations", {}).get("pysedna.io/deletion") != f"Cascade {uid_of(app)}"
+        ]
+
     def start(self, program: Program) -> None:
         if program.name in self.processes:
             self.processes[program.name].close()
-        for app in filter(is_deleted, self.objects.values()):
-            if app["metadata"].get("annotations", {}).get("pysedna.io/deletion") != f"Cascade {uid_of(app)}":
-                self.doubtful.add(uid_of(app))
+        self.doubtful.update(map(uid_of, self.unrecorded_deletions()))
         scenario, connection = replace(self.scenario, setup=program.setup), Connection(self.world.server, self.write)
         self.programs[program.name] = program
         self.processes[program.name] = Process(scenario, connection, self.clock, one_by_one, program.name)
