@@ -265,9 +265,10 @@ class Cluster(RuleBasedStateMachine):
                     idle = False
             if idle:
                 due = min((process.next_due() for process in self.processes.values()), default=math.inf)
-                # Two programs that disagree on Ready go on correcting it, with minutes in between.
+                # Two programs that disagree on Ready go on correcting it, every 300 s for each of the two Apps.
+                # So the corrections never end, but some of them are at least 150 s apart.
                 is_disputed = len(self.programs) > 1 and not any(each.errors for each in self.processes.values())
-                if due == math.inf or (is_disputed and due > self.clock.now() + 200):
+                if due == math.inf or (is_disputed and due > self.clock.now() + 140):
                     return self.judge_rest()
                 self.clock.advance(max(0.0, due - self.clock.now()) + 0.001)
         raise AssertionError(f"no rest: {[process.errors for process in self.processes.values()]}")
