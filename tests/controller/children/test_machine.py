@@ -403,7 +403,7 @@ class Cluster(RuleBasedStateMachine):
             if not references:  # the object looks like a child that the deletion of its App has orphaned
                 apps = [app for app in self.unrecorded_deletions() if key_of(app).namespace == key.namespace]
                 self.doubtful.update(map(uid_of, apps))
-            if origin and origin.key == key and origin.owner not in self.endings:
+            if origin and origin.key == key and origin.owner in self.objects:
                 self.origins[created.uid] = replace(origin, edited=True)
             if managed_fields and (entries := obj["metadata"].get("managedFields")):
                 self.resource(obj).patch(key, {"metadata": {"managedFields": entries}})
