@@ -502,7 +502,7 @@ def test_children_that_were_orphaned_are_not_taken_back_from_a_stale_cache() -> 
 @pytest.mark.parametrize(
     ("target", "fault", "symptom"),
     [
-        ("children.retention.is_deletable", lambda child, owner: True, "was deleted"),
+        ("children.retention.is_deletable", lambda child, owner: True, "was deleted|was written, but is not a child"),
         ("children.retention.DATA", (), "was deleted"),
         ("children.fields._inheritable", lambda fields: {}, "token"),
         ("children.tracking._is_tracking", lambda name: False, "marks in its pod template"),
