@@ -1,4 +1,4 @@
-"""Three-way merges that restore a model's dropped fields before the model is written back. All functions are pure.
+"""Keep the fields that a model class does not declare, when a model is written back. All functions are pure.
 
 A model class may be older than the server, or may declare only a few fields. Decoding an object into such a class drops
 all other fields, which this module calls unknown fields. Writing the model back without a merge would delete them on

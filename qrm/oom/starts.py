@@ -90,7 +90,7 @@ class StartWatcher:
         return started != before
 
     def entered(self) -> set[str]:
-        """Return the cgroups of the containers that a process has recently joined. Call this after each `wait`."""
+        """Return the cgroup of each container that has recently gained a process. Call this after each `wait`."""
         now = time.monotonic()
         due = {path for path, times in self._due.items() if times[0] <= now}
         later = {path: [each for each in times if each > now] for path, times in self._due.items()}
