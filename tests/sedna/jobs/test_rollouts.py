@@ -6,7 +6,14 @@ from typing import Any
 
 import pytest
 
-from informers.errors import ForbiddenError
+from informers.errors import (
+    ApiError,
+    ForbiddenError,
+    InternalError,
+    ServerTimeoutError,
+    ServiceUnavailableError,
+    TooManyRequestsError,
+)
 from pysedna.sedna.jobs import feature_extraction, incremental_learning, joint_inference, video_analytics
 from pysedna.sedna.jobs.reconcile import rollouts
 from pysedna.testing import FakeRecorder
@@ -66,10 +73,12 @@ class Scene:
         name = self.pods()[pod]["spec"]["initContainers"][0]["name"]
         self.set_status(pod, initContainerStatuses=[{"name": name, **states}])
 
-    def reject_pods(self, monkeypatch: pytest.MonkeyPatch, containing: bytes) -> None:
+    def reject_pods(
+        self, monkeypatch: pytest.MonkeyPatch, containing: bytes, error: type[ApiError] = ForbiddenError
+    ) -> None:
         def admit(request: Any, timeout: Any) -> bytes:
             if request.info.kind == "Pod" and containing in (request.body or b""):
-                raise ForbiddenError("violates a policy")
+                raise error("violates a policy")
             return call(request, timeout)
 
         call = self.manager.client.call
@@ -204,6 +213,31 @@ def test_a_download_pod_has_the_resources_of_the_worker_if_smaller_ones_are_reje
     scene.reject_pods(monkeypatch, rejected)
     scene.edit("model", url=NEW)
     assert (scene.status()["reason"], len(scene.downloads())) == (expected, expected == "Downloading")
+
+
+@pytest.mark.parametrize("error", [TooManyRequestsError, ServiceUnavailableError, ServerTimeoutError])
+@pytest.mark.parametrize("failing", [b"hostPath", b"-download-"])
+def test_a_dry_run_that_a_busy_server_does_not_answer_is_no_rejection(
+    monkeypatch: pytest.MonkeyPatch, error: type[ApiError], failing: bytes
+) -> None:
+    scene = Scene("JointInferenceService")
+    with monkeypatch.context() as outage:
+        scene.reject_pods(outage, failing, error)
+        scene.cluster.patch(world.MODEL, "little", {"spec": {"url": NEW}})
+        scene.manager.pull_all()
+        scene.manager.drain()
+    assert {type(each) for each in scene.manager.errors} == {error}
+    scene.manager.errors.clear()
+    scene.work()
+    (download,) = scene.downloads().values()
+    assert "hostPath" in str(download)
+
+
+def test_the_status_shows_that_an_admission_webhook_for_pods_is_down(monkeypatch: pytest.MonkeyPatch) -> None:
+    scene = Scene("JointInferenceService")
+    scene.reject_pods(monkeypatch, b"-download-", InternalError)
+    scene.edit("little", url=NEW)
+    assert (scene.status()["reason"], scene.urls(EDGE)) == ("WorkerRejected", {OLD})
 
 
 def test_a_job_that_is_not_allowed_gets_no_download_pod() -> None:

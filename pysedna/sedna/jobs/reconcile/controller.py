@@ -18,7 +18,17 @@ from functools import partial
 from typing import Any, Generic, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
-from informers import ApiError, ConflictError, Event, GroupVersionKind, InformersError, NotFoundError, Object, ObjectKey
+from informers import (
+    ApiError,
+    ConflictError,
+    Event,
+    GroupVersionKind,
+    InformersError,
+    InternalError,
+    NotFoundError,
+    Object,
+    ObjectKey,
+)
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from informers.objects import unix_time
 from informers.support import checked
@@ -143,9 +153,10 @@ class JobReconciler(Generic[S]):
             self._report_invalid(seen, job, now, context)
             return None
         stored = self._snapshot(job, now, context)
-        dry_run = partial(_dry_run, context)
-        snapshot = rollouts.with_rollout(rollouts.with_admitted_cache(take_over(stored), dry_run), dry_run)
+        snapshot = take_over(stored)
         self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(snapshot)})
+        dry_run = partial(_dry_run, context)
+        snapshot = rollouts.with_rollout(rollouts.with_admitted_cache(snapshot, dry_run), dry_run)
 
         plan = self._lifecycle.plan(snapshot)
         by_kind = desired_children.children(plan.children, (snapshot if plan.adopt else stored).observed)
@@ -320,10 +331,17 @@ class JobReconciler(Generic[S]):
 
 
 def _dry_run(context: Context, pod: Mapping[str, Any]) -> str | None:
-    """Return why the API server would reject a pod, or None if it would accept the pod."""
+    """Return why the API server would reject a pod, or None if it would accept the pod.
+
+    If the server is overloaded or unavailable, its error says nothing about the pod. That error is raised, so that the
+    reconcile is retried. An InternalError counts as a rejection, because the server rejects pods with that error while
+    an admission webhook is down, and the job's status should say so.
+    """
     try:
         context.client.resource(POD).create(pod, dry_run=True)
     except ApiError as error:
+        if error.retriable and not isinstance(error, InternalError):
+            raise
         return error.message
     return None
 
