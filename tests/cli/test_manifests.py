@@ -285,7 +285,7 @@ def test_recipes_for_removal_are_printed_only_where_a_finalizer_needs_them() -> 
     assert "kubectl delete" not in manifests("--output plain --namespace pond")
     FILE.write_text(PLAIN.replace("owns=", "finalize=print, owns="))
     output = manifests()
-    assert "DELETE DATA" in output
+    assert output.index("to install:") < output.index("DELETE DATA")
     assert "kubectl delete fish.example.com --all --all-namespaces && kubectl delete -k manifests\n" in output
     assert "delete namespace" not in output
     assert "kubectl delete fish.example.com --all --namespace NAMESPACE &&" in manifests("--namespace pond")

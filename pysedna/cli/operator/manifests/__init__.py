@@ -116,10 +116,10 @@ def command(controller: ModuleLocation, output: Path | None, check: bool, **valu
         click.echo("\n  ".join([heading, *commands]))
     if CERTIFICATE_FILE in desired:
         click.echo("the webhooks need cert-manager in the cluster; to do without it, pass --tls-secret and --ca-file")
-    for line in removal_recipes(declared, options, shlex.quote(str(target))):
-        click.echo(line)
     server_side = " --server-side" if len(desired.get("crds.yaml", "")) > _MAX_ANNOTATION_BYTES else ""
     click.echo(f"to install: kubectl apply{server_side} -k {shlex.quote(str(target))}")
+    if recipes := removal_recipes(declared, options, shlex.quote(str(target))):
+        click.echo("\n".join(["", *recipes]))
 
 
 def generate(
