@@ -66,8 +66,8 @@ class ChildId(NamedTuple):
         return cls(obj.api_version.rpartition("/")[0], obj.kind, obj.key)
 
     @property
-    def mark(self) -> str:
-        """The value of `WRITTEN_FOR`, such as "Deployment.apps shop/web"."""
+    def full_name(self) -> str:
+        """The kind, group and key, such as "Deployment.apps shop/web". The annotation `WRITTEN_FOR` has this value."""
         return f"{self.kind}{'.' if self.group else ''}{self.group} {self.key}"
 
     def __str__(self) -> str:
@@ -102,7 +102,12 @@ class Owner:
 
     def annotations(self, child: ChildId) -> dict[str, str]:
         """Return the tracking annotations for a child."""
-        return {CONTROLLER: self.reconciler, OWNER: str(self.obj.key), OWNER_UID: self.obj.uid, WRITTEN_FOR: child.mark}
+        return {
+            CONTROLLER: self.reconciler,
+            OWNER: str(self.obj.key),
+            OWNER_UID: self.obj.uid,
+            WRITTEN_FOR: child.full_name,
+        }
 
     def __str__(self) -> str:
         return f"{self.obj.kind} {self.obj.key}"
@@ -258,12 +263,12 @@ def _written_for(child: Object, annotations: Mapping[str, str]) -> ObjectKey | N
 
     Return None if that object is of another kind than `child`.
     """
-    if (mark := annotations.get(WRITTEN_FOR)) is None:
+    if (full_name := annotations.get(WRITTEN_FOR)) is None:
         return child.key
-    if mark == ChildId.of(child).mark:
+    if full_name == ChildId.of(child).full_name:
         return child.key
-    key = _key(mark.partition(" ")[2])
-    return key if key is not None and ChildId.of(child)._replace(key=key).mark == mark else None
+    key = _key(full_name.partition(" ")[2])
+    return key if key is not None and ChildId.of(child)._replace(key=key).full_name == full_name else None
 
 
 def _key(text: str | None) -> ObjectKey | None:

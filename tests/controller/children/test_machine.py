@@ -1,7 +1,8 @@
 """Two operators on a cluster in which anything may happen in any order, without threads.
 
-The model notes for which App and by which program each object was last written. It never reads the marks. Each change
-on the server is judged when it happens, and the whole cluster when the operators have converged.
+The model notes for which App and by which program each object was last written. It never reads the tracking
+annotations. Each change on the server is judged when it happens, and the whole cluster when the operators have
+converged.
 """
 
 from __future__ import annotations
@@ -141,9 +142,9 @@ class Cluster(RuleBasedStateMachine):
 
     @rule(namespace=namespaces, spec=specs)
     def apply(self, namespace: str, spec: Json) -> None:
-        """The App is the child of a third operator, so it has marks that its own children must not inherit."""
-        marks = {"pysedna.io/controller": "third"}
-        metadata = {"name": "a", "namespace": namespace, "labels": {"app": "a"} | marks, "annotations": marks}
+        """The App is the child of a third operator, so its own children must not inherit its tracking annotations."""
+        tracking = {"pysedna.io/controller": "third"}
+        metadata = {"name": "a", "namespace": namespace, "labels": {"app": "a"} | tracking, "annotations": tracking}
         try:
             self.resource(APP).create({"metadata": metadata, "spec": spec})
         except AlreadyExistsError:
@@ -176,7 +177,7 @@ class Cluster(RuleBasedStateMachine):
 
     @rule(index=indexes, elsewhere=st.booleans())
     def copy(self, index: int, elsewhere: bool) -> None:
-        """As with ``kubectl get -o yaml``: with the marks and, in the same namespace, the owner reference."""
+        """The copy keeps the tracking annotations. In the same namespace, it also keeps the owner reference."""
         for child in self.pick(index, apps=False):
             key = key_of(child)
             key = ObjectKey("two", key.name) if elsewhere and key.namespace else ObjectKey(key.namespace, "copy")
@@ -326,7 +327,9 @@ class Cluster(RuleBasedStateMachine):
         if parts == ["password"] and old:
             self.expect(old["data"] == new["data"], new, "is create-only, but was changed")
         if parts == ["web"]:
-            self.expect("pysedna.io" not in json.dumps(new["spec"]), new, "has marks in its pod template")
+            self.expect(
+                "pysedna.io" not in json.dumps(new["spec"]), new, "has tracking annotations in its pod template"
+            )
             if old and settings_in(old) == settings_of(app):
                 self.expect(old["spec"] == new["spec"], new, "was restarted")
 
@@ -505,7 +508,7 @@ def test_children_that_were_orphaned_are_not_taken_back_from_a_stale_cache() -> 
         ("children.retention.is_deletable", lambda child, owner: True, "was deleted|was written, but is not a child"),
         ("children.retention.DATA", (), "was deleted"),
         ("children.fields._inheritable", lambda fields: {}, "token"),
-        ("children.tracking._is_tracking", lambda name: False, "marks in its pod template"),
+        ("children.tracking._is_tracking", lambda name: False, "tracking annotations in its pod template"),
         ("manager.manager.default_name", lambda kind, manager: "shop", "was deleted|finalizer|no rest"),
         ("reconciler.status_writer.rebase", lambda base, ours, theirs: ours, "status of another writer"),
         ("reconciler.status_writer._CHECKED_WRITES", -1, "lost its status|is not done"),

@@ -24,9 +24,9 @@ PRUNE, WITH_OWNER, KEPT = Retention
 
 def child(kind: tuple[str, str], key: str, *, keep: bool = False, referenced: bool = False, **options: Any) -> Stored:
     namespace, name = identity = ObjectKey.parse(key)
-    marks = OWNER.annotations(ChildId(kind[0].rpartition("/")[0], kind[1], identity))
+    tracking = OWNER.annotations(ChildId(kind[0].rpartition("/")[0], kind[1], identity))
     reference = {"apiVersion": "v1", "kind": "App", "name": "app", "uid": OWNER.obj.uid}
-    metadata = {"annotations": marks | ({KEEP: "true"} if keep else {}), "ownerReferences": [reference] * referenced}
+    metadata = {"annotations": tracking | ({KEEP: "true"} if keep else {}), "ownerReferences": [reference] * referenced}
     metadata["labels"] = {CONTROLLER: OWNER.reconciler}
     obj = make_object(name, namespace=namespace, apiVersion=kind[0], kind=kind[1], metadata=metadata)
     return Stored(obj, Owns(kind, **options))

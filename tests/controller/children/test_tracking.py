@@ -1,4 +1,4 @@
-"""What an object is to an owner, for the marks that the other tests do not produce."""
+"""What an object is to an owner, for the tracking annotations that the other tests do not produce."""
 
 from __future__ import annotations
 
