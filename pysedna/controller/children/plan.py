@@ -31,6 +31,7 @@ ONLY_IF_ABSENT = {"resourceVersion": "1"}
 _IMMUTABLE = re.compile(r"immutable|(?:may not|cannot) (?:be )?(?:change|update|add or remove)|Forbidden: updates to")
 _REMOVED_VERSION = re.compile(r"request to convert CR to an invalid group/version: ([\w./-]+)")
 _QUOTA = re.compile(r"exceeded quota: \S+, requested: (\S+), used: \S+, limited: (\S+)")
+_DIGEST_FIELD = ("f:metadata", "f:annotations", f"f:{tracking.DIGEST}")
 _ALLOCATED = ("clusterIP", "clusterIPs", "healthCheckNodePort")
 # An update cannot remove any field from an object of these kinds.
 _FIXED_AT_CREATION = ("Job", "PersistentVolume", "PersistentVolumeClaim", "Pod")
@@ -318,6 +319,11 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
         )
     all_content = changed and desired.id.kind not in _FIXED_AT_CREATION
     ours = fields.applied(present, manager)
+    # With strict=False, a manifest with a mistake is sent in a create request, because an apply would be rejected. Our
+    # digest annotation then has a field manager, but not from an apply. Apply the manifest only once it changes.
+    is_lenient = ours is None and not desired.owns.strict and fields.is_set_by(present, _DIGEST_FIELD, manager)
+    if is_lenient and not changed and not _has_other_values(desired, present):
+        return None
     has_other_entries = ours is None or len(entries) > 1
     inherited = fields.inherit(present, body, manager, all_content=all_content) if has_other_entries else None
     # Users remove spec.replicas from a manifest to let an autoscaler take over. If we are the field's manager, an apply

@@ -221,6 +221,17 @@ def test_a_service_is_replaced_only_if_its_node_port_is_free_or_its_own(control_
     assert app.get(SERVICE).uid != uid
 
 
+@pytest.mark.parametrize(
+    "manifest",
+    [child(MAP, bogus=1), workload(container={"env": [{"name": "A", "value": "1"}, {"name": "A", "value": "2"}]})],
+    ids=["unknown field", "duplicate variable"],
+)
+def test_a_child_that_was_created_despite_a_mistake_needs_no_update(app: App, manifest: Json) -> None:
+    for _ in range(2):
+        app.apply([manifest], strict=False)
+    assert condition(app.get())["reason"] in ("ChildrenReady", "ChildNotReady")
+
+
 @pytest.mark.parametrize(("requested", "fits"), [("1500m", True), ("3", False)])
 def test_a_child_is_not_replaced_by_one_that_exceeds_the_whole_quota(requested: str, fits: bool) -> None:
     amounts = f"requested: cpu={requested},pods=1, used: cpu=1,pods=1, limited: cpu=2,pods=1"
