@@ -17,7 +17,7 @@ One reconcile goes through these steps. The module `child_set` runs the steps, a
    write. `writer` sends the write through `client`, and plans again until the child is up to date. If an immutable
    field changes, `replacement` decides whether the child may be replaced. `failures` collects the writes that fail.
 4. After the reconcile function has returned, `retention` selects the children that are no longer desired, and `pruner`
-   deletes them.
+   deletes them. If a desired child was rejected, `obstacles` determines whether an old child has to be deleted first.
 
 Children that an earlier operator created may be missing from our caches. The module `handed_over` finds these children,
 so that `Context.children` can return them.

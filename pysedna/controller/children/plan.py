@@ -14,10 +14,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from typing import Literal
 
-from informers import AlreadyExistsError, ApiError, ForbiddenError, InvalidError, Json, Object
-from informers.objects import exact_quantity
+from informers import AlreadyExistsError, ApiError, InvalidError, Json, Object
 from pysedna.controller.children import changes, fields, tracking
 from pysedna.controller.children.desired import Desired
+from pysedna.controller.children.obstacles import is_quota_used_up
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
@@ -30,7 +30,6 @@ ONLY_IF_ABSENT = {"resourceVersion": "1"}
 # The server has no error code for a change to an immutable field, so we have to match the message.
 _IMMUTABLE = re.compile(r"immutable|(?:may not|cannot) (?:be )?(?:change|update|add or remove)|Forbidden: updates to")
 _REMOVED_VERSION = re.compile(r"request to convert CR to an invalid group/version: ([\w./-]+)")
-_QUOTA = re.compile(r"exceeded quota: \S+, requested: (\S+), used: \S+, limited: (\S+)")
 _DIGEST_FIELD = ("f:metadata", "f:annotations", f"f:{tracking.DIGEST}")
 _ALLOCATED = ("clusterIP", "clusterIPs", "healthCheckNodePort")
 # An update cannot remove any field from an object of these kinds.
@@ -201,10 +200,7 @@ def may_be_name_or_quota_clash(error: ApiError) -> bool:
 
     The stored child occupies the name, and may also use up a quota.
     """
-    if isinstance(error, ForbiddenError) and (quota := _QUOTA.search(error.message)):
-        requested, limited = (dict(item.split("=") for item in text.split(",")) for text in quota.groups())
-        return all(exact_quantity(requested[name]) <= exact_quantity(limited[name]) for name in requested)
-    return isinstance(error, AlreadyExistsError)
+    return isinstance(error, AlreadyExistsError) or is_quota_used_up(error)
 
 
 def is_race_for_quota(error: ApiError) -> bool:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import enum
-import re
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from informers import ApiError, Object
+from informers import Object
 from pysedna.controller.children import tracking
 from pysedna.controller.children.desired import Desired, addresses, references
+from pysedna.controller.children.obstacles import is_obstacle
 from pysedna.controller.children.order import CRD, Wave, defined_kind, is_custom_group, wave_of, waves
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.result import Outcome
@@ -20,7 +20,6 @@ from pysedna.controller.loop.watches import Owns
 KEEP, _HELM_POLICY = KEEP_ANNOTATIONS = ("pysedna.io/keep", "helm.sh/resource-policy")
 _NAMESPACE = ("", "Namespace")
 DATA = (_NAMESPACE, ("", "PersistentVolume"), ("", "PersistentVolumeClaim"), CRD)
-_TAKEN = re.compile(r"already|exceeded quota|in use")  # errors about an occupied node port, quota or Ingress host
 
 
 class Retention(enum.Enum):
@@ -60,9 +59,12 @@ def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Ret
         keep = owns.keep if owns.keep is not None else child[:2] == CRD and not owns.prune
     if keep:
         return Retention.KEEP
-    holds_data = child[:2] in DATA or (child[:2] == ("", "Secret") and not owns.update)
-    prune = owns.prune if owns.prune is not None else not holds_data
+    prune = owns.prune if owns.prune is not None else not _holds_data(child, owns)
     return Retention.PRUNE if prune else Retention.WITH_OWNER
+
+
+def _holds_data(child: ChildId, owns: Owns) -> bool:
+    return child[:2] in DATA or (child[:2] == ("", "Secret") and not owns.update)
 
 
 def keep_namespaces(stages: list[list[Desired]], stored: Callable[[], Iterable[Stored]]) -> list[list[Desired]]:
@@ -137,12 +139,12 @@ def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, o
     replacement does not exist yet. It is also kept while another child, which we could not update, still refers to it.
 
     There is one exception. The server may have rejected a desired child because a resource such as a node port or a
-    quota is in use. An obsolete child of the same kind may be using that resource, and would block the desired child
-    forever. So after such a rejection, all obsolete children of that kind are deleted.
+    quota is in use. If an obsolete child of the same kind uses that resource, it would block the desired child forever,
+    so it is deleted first. The desired child may still be rejected afterwards. So a child that holds data is never
+    deleted first.
 
     :param unwritten: the desired children that have an error, or that are waiting to be written
     """
-    blocked = {each.id[:2] for each in unwritten if _is_taken(each.error)}
     missing = [each.id for each in unwritten if each.stored is None]
     kinds, keys = {child[:2] for child in missing}, {child.key for child in missing}
     used = {address for each in unwritten if each.stored is not None for address in references(each.stored.to_dict())}
@@ -150,11 +152,12 @@ def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, o
     def is_needed(child: ChildId) -> bool:
         return child[:2] in kinds or child.key in keys or not used.isdisjoint(addresses(child))
 
-    return [child for child in obsolete if child.id[:2] in blocked or not (only_obstacles or is_needed(child.id))]
+    def is_in_the_way(child: Stored) -> bool:
+        if _holds_data(child.id, child.owns) or deletes_claims(child.obj):
+            return False
+        return any(each.id[:2] == child.id[:2] and is_obstacle(child.obj, each.error) for each in unwritten)
 
-
-def _is_taken(error: Exception | None) -> bool:
-    return isinstance(error, ApiError) and not error.retriable and bool(_TAKEN.search(error.message))
+    return [child for child in obsolete if not (only_obstacles or is_needed(child.id)) or is_in_the_way(child)]
 
 
 def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool = False) -> list[Stored]:

@@ -221,6 +221,25 @@ def test_a_service_is_replaced_only_if_its_node_port_is_free_or_its_own(control_
     assert app.get(SERVICE).uid != uid
 
 
+@pytest.mark.kube
+def test_a_renamed_service_displaces_only_the_service_that_has_its_node_port(control_plane: Cluster) -> None:
+    control_plane.install_crds([definition()])
+    namespaces = control_plane.client.resource("v1", "Namespace")
+    app = App(control_plane.client, namespaces.create({"metadata": {"generateName": "test-"}}).name)
+    public = partial(service, type="NodePort")
+
+    def rename(port_of: str) -> None:
+        ports = [{"port": 80, "nodePort": app.get(SERVICE, port_of)["spec"]["ports"][0]["nodePort"]}]
+        with pytest.raises(ApiError, match="already allocated"):
+            app.apply([public("new", ports=ports), public("other")])
+
+    app.apply([public("old"), public("other")])
+    rename(port_of="other")
+    assert app.get(SERVICE, "old") is not None
+    rename(port_of="old")
+    assert app.get(SERVICE, "old") is None
+
+
 @pytest.mark.parametrize(
     "manifest",
     [child(MAP, bogus=1), workload(container={"env": [{"name": "A", "value": "1"}, {"name": "A", "value": "2"}]})],

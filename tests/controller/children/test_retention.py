@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from informers import Object, ObjectKey
+from informers import ApiError, Object, ObjectKey
 from pysedna.controller import Owns
 from pysedna.controller.children import retention
 from pysedna.controller.children.desired import desired
@@ -112,3 +112,38 @@ def test_a_child_stays_while_one_that_was_refused_needs_it(other: Stored, stored
     assert retention.deletable_now([NEAR], [Outcome(other.id, other.owns, stored)], only_obstacles=False) == (
         [] if needed else [NEAR]
     )
+
+
+SERVICE, INGRESS, CLAIM = ("v1", "Service"), ("networking.k8s.io/v1", "Ingress"), ("v1", "PersistentVolumeClaim")
+SERVICE_SPEC = {"clusterIP": "10.0.0.5", "ports": [{"port": 80, "nodePort": 30080}]}
+INGRESS_SPEC = {"rules": [{"host": "shop.example.com", "http": {"paths": [{"path": "/"}]}}]}
+PORT = "spec.ports[0].nodePort: Invalid value: {}: provided port is already allocated"
+ADDRESS = "failed to allocate IP {}: provided IP is already allocated"
+HOST = 'host "{}" and path "/" is already defined in ingress {}'
+QUOTA = "exceeded quota: team, requested: {0}={1}, used: {0}=2, limited: {0}=2"
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec", "message", "is_deleted"),
+    [
+        pytest.param(SERVICE, SERVICE_SPEC, PORT.format(30080), True, id="its node port"),
+        pytest.param(SERVICE, SERVICE_SPEC, PORT.format(30081), False, id="another node port"),
+        pytest.param(SERVICE, SERVICE_SPEC, ADDRESS.format("10.0.0.5"), True, id="its address"),
+        pytest.param(SERVICE, SERVICE_SPEC, ADDRESS.format("10.0.0.50"), False, id="another address"),
+        pytest.param(SERVICE, SERVICE_SPEC, "nodePort: Invalid value: 30080: out of range", False, id="not occupied"),
+        pytest.param(INGRESS, INGRESS_SPEC, HOST.format("shop.example.com", "?"), True, id="its host"),
+        pytest.param(INGRESS, INGRESS_SPEC, HOST.format("example.com", "ns/older"), False, id="another host"),
+        pytest.param(MAP, {}, "the alias is in use by ns/old.", True, id="named by a webhook"),
+        pytest.param(MAP, {}, 'metadata.name: Invalid value: "already_migrated"', False, id="word in a name"),
+        pytest.param(MAP, {}, QUOTA.format("configmaps", 1), True, id="quota"),
+        pytest.param(MAP, {}, QUOTA.format("configmaps", 3), False, id="more than the whole quota"),
+        pytest.param(CLAIM, {}, QUOTA.format("requests.storage", 1), False, id="holds data"),
+    ],
+)
+def test_an_old_child_goes_before_its_rejected_successor_only_if_it_is_in_the_way(
+    kind: tuple[str, str], spec: dict[str, Any], message: str, is_deleted: bool
+) -> None:
+    old, new = child(kind, "ns/old", prune=True), child(kind, "ns/new")
+    old = old._replace(obj=Object.from_dict(old.obj.to_dict() | {"spec": spec}))
+    rejected = Outcome(new.id, new.owns, error=ApiError(message, status=403))
+    assert retention.deletable_now([old], [rejected], only_obstacles=False) == ([old] if is_deleted else [])

@@ -1,0 +1,52 @@
+"""Pure functions that tell from a rejected write whether an existing child occupies something that the write needs.
+
+The API server has no error codes for an occupied node port or a full quota, and admission webhooks choose their own
+wording. So these functions have to read the error's message.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from informers import ApiError, Object
+from informers.objects import exact_quantity
+
+_QUOTA = re.compile(r"exceeded quota: \S+, requested: (\S+), used: \S+, limited: (\S+)")
+_OCCUPIED = re.compile(r"\b(?:already|in use)\b")
+_WORD = re.compile(r"[\w*]+(?:[-./:]+\w+)*")  # a number, an IP address, a host name or the key of an object
+# The fields of Services, Ingresses and routes whose values only one object in the cluster can have.
+_EXCLUSIVE = ("clusterIP", "clusterIPs", "healthCheckNodePort", "host", "hostnames", "loadBalancerIP", "nodePort")
+
+
+def is_obstacle(child: Object, error: Exception | None) -> bool:
+    """Return whether deleting `child` may remove the cause of `error`, the rejection of another object of its kind.
+
+    That is the case if a quota is used up. It is also the case if the error says that something is occupied, and names
+    either `child` or one of its node ports, addresses or hosts.
+    """
+    if not isinstance(error, ApiError) or error.retriable:
+        return False
+    if is_quota_used_up(error):
+        return True
+    names = {str(child.key), *_exclusive_values(child.to_dict().get("spec"))}
+    return bool(_OCCUPIED.search(error.message)) and not names.isdisjoint(_WORD.findall(error.message))
+
+
+def is_quota_used_up(error: ApiError) -> bool:
+    """Return whether an object was rejected because of a ResourceQuota into which it would fit if it were alone."""
+    if (quota := _QUOTA.search(error.message)) is None:
+        return False
+    requested, limited = (dict(item.split("=") for item in text.split(",")) for text in quota.groups())
+    return all(exact_quantity(requested[name]) <= exact_quantity(limited[name]) for name in requested)
+
+
+def _exclusive_values(value: object, field: str = "") -> Iterator[str]:
+    if isinstance(value, dict):
+        for name, item in value.items():
+            yield from _exclusive_values(item, name)
+    elif isinstance(value, list):
+        for item in value:
+            yield from _exclusive_values(item, field)
+    elif field in _EXCLUSIVE:
+        yield str(value)
