@@ -25,7 +25,7 @@ from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.pruner import Pruner
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
-from pysedna.controller.children.retention import Stored
+from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.children.retries import FailedWrite, Request
 from pysedna.controller.children.tracking import ChildId, Relation
 from pysedna.controller.children.writer import ChildWriter
@@ -38,6 +38,7 @@ Given = Sequence[tuple[Child, Json]]  # the children of a stage, each paired wit
 
 _EDITABLE = ("labels", "annotations", "finalizers")  # the metadata that the reconcile function may edit in a child
 _DISCOVERY_SECONDS = 0.5  # how long to wait for the server to serve a kind whose CRD is already established
+_RELEASE_SECONDS = 5.0  # time allowed for removing an owner reference, even if the reconcile has passed its deadline
 
 
 class ChildSet:
@@ -52,7 +53,10 @@ class ChildSet:
         self.outcomes: dict[ChildId, Outcome] = {}
         self.is_complete = False
         """Whether the reconcile function has declared all desired children."""
+        self.has_handled_all = False
+        """Whether this reconcile has brought every desired child up to date, and has then pruned the other children."""
         self._engine, self._attempt = owner.engine, owner.attempt
+        self._declared: dict[ChildId, Desired] = {}
         # The children that we have returned to the reconcile function, by uid and resourceVersion.
         self._read: dict[tuple[str, str], Object] = {}
         self._definitions: dict[tuple[str, str], Desired] = {}  # the desired CRDs, by the group and kind they define
@@ -61,7 +65,7 @@ class ChildSet:
         self._listed: dict[tuple[str, str], set[str]] = {}  # the uids that `current` has returned, by group and kind
         self._failed_writes: list[FailedWrite] = []
         self._earlier_failures = 0  # how many of `_failed_writes` are from earlier calls of `apply`
-        self._has_final_call = self._has_failed = self._has_waiting_stage = False
+        self._has_final_call = self._has_failed = self._has_waiting_stage = self._has_applied_all = False
 
     def before_function(self) -> None:
         """Record the children's generations before the reconcile function runs, see `KindRules.needs_current_view`."""
@@ -105,7 +109,7 @@ class ChildSet:
         outcomes = self._apply_all(given)
         self._has_failed, self.is_complete = failed_before, prune and not failed_before
         if self.is_complete and not any(each.error or each.waiting for each in self.outcomes.values()):
-            self._client.memory.has_applied_all = True
+            self._has_applied_all = self._client.memory.has_applied_all = True
         for rules, of_kind in self._record_keepers():
             rules.after_apply(of_kind, is_complete=self.is_complete)
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
@@ -135,11 +139,31 @@ class ChildSet:
             failed = self.pruner.prune(
                 self._stored_afterwards, self.outcomes, self._listed, only_obstacles=self._has_waiting_stage
             )
+            self.has_handled_all = self._has_applied_all
             if not self.failures.are_handled:
                 self.failures.escalate(failed)
             if not self._has_waiting_stage:
                 for rules, of_kind in self._record_keepers():
                     rules.after_prune(of_kind)
+
+    def release_kept(self) -> None:
+        """Remove the owner reference from each child that must outlive the owner.
+
+        Applying and pruning remove these references too, so this method is needed only if `has_handled_all` is false
+        after a reconcile. A user who wants to rescue a child from an owner whose reconciles fail annotates the child,
+        and then deletes the owner. If the child still had its reference, the garbage collector would delete the child.
+        """
+
+        def is_kept(child: Stored) -> bool:
+            declared = self._declared.get(child.id)
+            return (child.retention if declared is None else plan.retention_of(declared, child.obj)) is Retention.KEEP
+
+        owner = self.owner.latest
+        ours = [child for child in self._engine.kinds.stored(owner) if retention.is_deletable(child.obj, owner)]
+        for child in retention.with_namespaces([*filter(is_kept, ours)], ours):
+            if owner.is_referenced_by(child.obj):
+                client = ChildClient(self.owner, self._client.memory, self._attempt.client_for(_RELEASE_SECONDS))
+                client.change(child.obj, partial(plan.release, owner))
 
     def forget_all(self) -> None:
         """Clean up our annotations, such as the list of completed Jobs, on an owner that we no longer manage."""
@@ -206,7 +230,7 @@ class ChildSet:
         for each in chain(*stages):
             if each.id in self.outcomes:
                 raise ValueError(f"{each.id} is listed twice: give each child of a kind its own metadata.name")
-            self.outcomes[each.id] = Outcome(each.id, each.owns)
+            self.outcomes[each.id], self._declared[each.id] = Outcome(each.id, each.owns), each
         return stages
 
     def _to_json(self, child: Child) -> Json:

@@ -6,7 +6,7 @@ import logging
 from collections.abc import Callable
 from functools import partial
 
-from informers import ApiError, GroupVersionKind, Json, Object, Resource
+from informers import ApiError, Client, GroupVersionKind, Json, Object, Resource
 from pysedna.controller.children import plan
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.owner import OwnerHandle
@@ -20,17 +20,20 @@ _UNWATCHED_SECONDS = 10.0  # if a terminating child is not cached, we check at t
 
 
 class ChildClient:
-    """Sends the requests for the children of one owner during one reconcile. Thread-safe."""
+    """Sends the requests for the children of one owner during one reconcile. Thread-safe.
 
-    def __init__(self, owner: OwnerHandle, memory: Memory) -> None:
-        self.owner, self.memory = owner, memory
+    :param client: the client to use in place of the reconcile's client
+    """
+
+    def __init__(self, owner: OwnerHandle, memory: Memory, client: Client | None = None) -> None:
+        self.owner, self.memory, self._client = owner, memory, client
         self._engine, self._attempt = owner.engine, owner.attempt
         self._resources: dict[tuple[str, str], Resource] = {}
 
     def resource(self, kind: tuple[str, str]) -> Resource:
         """Return the `Resource` client for a kind. The objects that this client returns keep their managedFields."""
         if kind not in self._resources:
-            self._resources[kind] = self._attempt.client.resource(kind).with_managed_fields()
+            self._resources[kind] = (self._client or self._attempt.client).resource(kind).with_managed_fields()
         return self._resources[kind]
 
     def send(self, kind: GroupVersionKind, child: ChildId, write: Write, *, quietly: bool = False) -> Object | None:

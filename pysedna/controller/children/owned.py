@@ -17,7 +17,7 @@ from informers.objects import TRAITS
 from pysedna.controller.children import tracking
 from pysedna.controller.children.order import CRD
 from pysedna.controller.children.pause import pause_changed
-from pysedna.controller.children.retention import Stored
+from pysedna.controller.children.retention import Stored, keep_changed
 from pysedna.controller.children.tracking import Owner
 from pysedna.controller.loop.caches import Cache
 from pysedna.controller.loop.own_versions import OwnVersions
@@ -127,7 +127,7 @@ class OwnedKinds:
     def _watch(self, child: Owns) -> Watch:
         selectors = ["" if self._adopt else f"{tracking.CONTROLLER}={self._reconciler}", str(child.labels or "")]
         options = child.keywords() | {"labels": ",".join(filter(None, selectors)) or None, "managed_fields": True}
-        predicates = [any_of(pause_changed, all_of(*child.predicates))] if child.predicates else []
+        predicates = [any_of(pause_changed, keep_changed, all_of(*child.predicates))] if child.predicates else []
         is_foreign = partial(_is_foreign, self._own_versions[kind_of(child.kind)])
         return Watch(child.kind, self._owner_keys, [is_foreign, *predicates], **options)
 

@@ -85,7 +85,7 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
     if is_paused(stored):
         # If the child must outlive its owner, remove its owner reference even though the child is paused. Otherwise
         # the garbage collector would delete the child with the owner.
-        return release(owner, stored) if _retention(desired, stored) is Retention.KEEP else None
+        return release(owner, stored) if retention_of(desired, stored) is Retention.KEEP else None
     is_referenced = _is_referenced(owner, desired, stored)
     tracking_patch = _tracking_patch(owner, desired, stored, relation, is_referenced=is_referenced)
     if write := _edit(desired, tracking_patch) or tracking_patch:
@@ -166,7 +166,7 @@ def after_rejection(
     effect, advice = replacement(stored, desired.manifest), _REPLACE_ADVICE.get(desired.id.kind, "")
     if effect.outcome == "blocked":
         advice = f", because {effect.message}"
-    elif _retention(desired, stored) is Retention.KEEP:
+    elif retention_of(desired, stored) is Retention.KEEP:
         advice = ", because keep=True or an annotation says to keep it"
     elif desired.owns.replace:
         cause = "an immutable field has changed, so it is replaced"
@@ -244,7 +244,7 @@ def needs_finalizer(owner: Owner, desired: Desired) -> bool:
     """
     if desired.id.kind == "CustomResourceDefinition":
         return True
-    return not owner.can_be_referenced(desired.id.key.namespace) and _retention(desired, None) is not Retention.KEEP
+    return not owner.can_be_referenced(desired.id.key.namespace) and retention_of(desired, None) is not Retention.KEEP
 
 
 def body_of(owner: Owner, desired: Desired, stored: Object | None) -> Json:
@@ -371,14 +371,15 @@ def _manage(stored: Object, entries: list[Json], cause: str) -> Write:
     return Write("patch", body, "reassigned the fields of", cause, last=False)
 
 
-def _retention(desired: Desired, stored: Object | None) -> Retention:
+def retention_of(desired: Desired, stored: Object | None) -> Retention:
+    """Return when a desired child is deleted. The manifest's annotations take precedence over those of `stored`."""
     present: Mapping[str, str] = {} if stored is None else stored.annotations
     annotations = {name: present[name] for name in KEEP_ANNOTATIONS if name in present}
     return retention(desired.id, desired.owns, annotations | desired.manifest["metadata"].get("annotations", {}))
 
 
 def _is_referenced(owner: Owner, desired: Desired, stored: Object | None) -> bool:
-    if not owner.can_be_referenced(desired.id.key.namespace) or _retention(desired, stored) is Retention.KEEP:
+    if not owner.can_be_referenced(desired.id.key.namespace) or retention_of(desired, stored) is Retention.KEEP:
         return False
     # If the owner is being deleted and the child has no owner reference, `kubectl delete --cascade=orphan` has removed
     # the reference. If we added the reference again, the garbage collector would delete the child.

@@ -76,7 +76,7 @@ class Pruner:
         unwritten = [outcome for outcome in desired.values() if outcome.error or outcome.waiting]
         to_delete = retention.deletable_now(obsolete, unwritten, only_obstacles=only_obstacles)
         self.left = sorted(child.id for child in left)
-        self._update_references(left)
+        self._update_references(left, stored)
         return self._delete([child for child in to_delete if not self.is_orphaned(child)], stored, _NOT_DESIRED)
 
     def find_policy(self, seen: Policy | None, applied: Collection[Outcome] = ()) -> None:
@@ -138,7 +138,7 @@ class Pruner:
             if child not in stored and (obj := get_live(self._client.resource(kind), child.key)) is not None:
                 stored[child] = Stored(obj, kinds[kind].owns)
         children = [*stored.values()]
-        self._update_references(children)
+        self._update_references(children, children)
         if not owner.is_deleted:
             self._delete_or_raise(retention.prunable(owner, children, ())[0], children, _OPTED_OUT)
             self.has_pruned_all = True
@@ -195,15 +195,18 @@ class Pruner:
                 if live is not None and is_ours and Stored(live, child.owns).retention is not Retention.KEEP:
                     yield live
 
-    def _update_references(self, children: Sequence[Stored]) -> None:
-        """Update the owner references so that the garbage collector deletes these children with their owner.
+    def _update_references(self, children: Sequence[Stored], stored: Sequence[Stored]) -> None:
+        """Update the owner references so that the garbage collector deletes these `children` with their owner.
 
         If a child must outlive its owner, remove its owner reference instead.
+
+        :param stored: all children of the owner
         """
-        owner = self._owner.latest
+        owner, kept = self._owner.latest, [child for child in stored if child.retention is Retention.KEEP]
+        outliving = {child.id for child in retention.with_namespaces(kept, stored)}
         for child in children:
             if retention.is_deletable(child.obj, owner):
-                change = plan.release if child.retention is Retention.KEEP else plan.update_reference
+                change = plan.release if child.id in outliving else plan.update_reference
                 self._client.change(child.obj, partial(change, owner))
 
     def _delete_or_raise(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from informers import Object
+from informers import Event, Object
 from pysedna.controller.children import tracking
 from pysedna.controller.children.desired import Desired, addresses, references
 from pysedna.controller.children.obstacles import is_obstacle
@@ -89,6 +89,19 @@ def keep_namespaces(stages: list[list[Desired]], stored: Callable[[], Iterable[S
         return replace(child, manifest=child.manifest | {"metadata": metadata}, digest=f"{child.digest}-kept")
 
     return [[*map(marked, stage)] for stage in stages]
+
+
+def with_namespaces(kept: Sequence[Stored], children: Iterable[Stored]) -> list[Stored]:
+    """Return the `kept` children, and each Namespace among `children` whose deletion would delete one of them."""
+    occupied = {child.obj.namespace for child in kept}
+    return [*kept, *(child for child in children if _is_namespace(child.id, occupied) and child not in kept)]
+
+
+def keep_changed(event: Event) -> bool:
+    """Return whether an update event changes an annotation that keeps a child. Other predicates may drop that event."""
+    if event.old is None or event.new is None:
+        return False
+    return any(event.old.annotations.get(name) != event.new.annotations.get(name) for name in KEEP_ANNOTATIONS)
 
 
 def runs_pods(child: ChildId) -> bool:

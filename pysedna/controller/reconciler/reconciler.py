@@ -13,13 +13,14 @@ from dataclasses import replace
 
 from cachetools import TTLCache
 
-from informers import FieldSelector, InvalidNameError, Json, Object, ObjectKey, ScopeError
+from informers import FieldSelector, InformersError, InvalidNameError, Json, Object, ObjectKey, ScopeError
+from leaderelection import NotLeading
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.engine import Engine
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.pause import is_paused
-from pysedna.controller.errors import TerminalError
+from pysedna.controller.errors import ControllerError, TerminalError
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import Cache, get_live
 from pysedna.controller.loop.controller import KeyFilter
@@ -43,6 +44,7 @@ _log = logging.getLogger(__name__)
 # For this many seconds after a request has timed out on our side, we assume that the server may still carry it out.
 # The API server itself gives up on a request after 60 seconds.
 _LATE_SECONDS = 300.0
+_RELEASE_RETRY_SECONDS = 5.0
 _PAUSED = "paused"  # the only value in the index of the paused objects
 _LOADING = Result(requeue_after=0.1)
 
@@ -139,13 +141,15 @@ class ObjectReconciler:
             if obj.uid not in self._events.deletions:
                 return _LOADING
         owner, children, session = self._begin(obj, record, attempt)
-        if is_paused(obj):
-            return report_pause(owner, children, session, self._events.deletions.get(obj.uid))
         try:
+            if is_paused(obj):
+                return report_pause(owner, children, session, self._events.deletions.get(obj.uid))
             if is_finalizing:
                 return Finalization(owner, children, session).run(self._events.deletions.get(obj.uid))
             return Reconciliation(owner, children, session).run()
         finally:
+            if not (children.has_handled_all or is_finalizing):  # our finalizer releases the kept children itself
+                self._release_kept(children)
             if children.needs_another_reconcile():
                 self._queue.add(key)
             # Remember a finalized object, so that `_delete_late_children` can delete children that appear afterwards.
@@ -173,6 +177,15 @@ class ObjectReconciler:
             obj = Object.from_dict(obj.to_dict() | {"status": with_status})
         owner, children, session = self._begin(obj, self._new_record(obj), attempt)
         return Reconciliation(owner, children, session), children
+
+    def _release_kept(self, children: ChildSet) -> None:
+        """Call `ChildSet.release_kept`. An error is only logged, so that it cannot hide the reconcile's own error."""
+        owner = children.owner
+        try:
+            children.release_kept()
+        except (InformersError, ControllerError, NotLeading) as error:
+            owner.log(logging.WARNING, "cannot remove the owner reference of a child that must be kept: %s", error)
+            self._queue.add_after(owner.obj.key, _RELEASE_RETRY_SECONDS)
 
     def _new_record(self, obj: Object) -> Record:
         return Record(obj, self._clock, reports_status=self.spec.reports_status)

@@ -1,0 +1,101 @@
+"""A child that must outlive its owner loses its owner reference, however the reconcile ends. On both clusters."""
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+import pytest
+
+from informers import ForbiddenError, InvalidError
+from pysedna.controller import Context, Manager, Owns, generation_changed
+from pysedna.controller.children.retention import KEEP
+from pysedna.testing import FakeClient
+from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, definition, job, naming
+from tests.support.cluster import Cluster
+from tests.support.managers import RunManager
+from tests.support.waiting import eventually
+
+KEPT = {"metadata": {"annotations": {KEEP: "true"}}}
+NAMESPACE = ("v1", "Namespace")
+
+
+@pytest.fixture
+def app(cluster: Cluster, namespace: str) -> App:
+    cluster.install_crds([definition()])
+    app = App(cluster.client, namespace)
+    app.apply([child(MAP), child(MAP, "other")])
+    return app
+
+
+def fail(app: Json, context: Context) -> None:
+    raise RuntimeError("a bug")
+
+
+def fail_after_dropping_the_child(app: Json, context: Context) -> None:
+    context.apply_children([child(MAP, "other")])
+    raise RuntimeError("a bug")
+
+
+@pytest.mark.parametrize(
+    "function",
+    [
+        pytest.param(fail, id="exception"),
+        pytest.param(fail_after_dropping_the_child, id="exception after the last stage"),
+        pytest.param(lambda app, context: None, id="early return"),
+        pytest.param(naming([job(), child(MAP, "other")], [child(MAP)]), id="its stage waits"),
+        pytest.param(naming([child(MAP, "other", data={"?": ""})], [child(MAP)]), id="an earlier stage is rejected"),
+    ],
+)
+def test_an_annotated_child_is_released_by_a_reconcile_that_does_not_reach_it(
+    app: App, function: Callable[[Any, Context], None]
+) -> None:
+    app.edit(MAP, KEPT)
+    with suppress(RuntimeError, InvalidError):
+        app.reconcile(function, MAP, JOB)
+    assert not app.get(MAP).owner_references
+    assert app.get(MAP, "other").owner_references
+
+
+def test_an_annotated_child_is_released_while_its_owner_is_paused(app: App) -> None:
+    app.edit(APP, {"metadata": {"annotations": {"pysedna.io/paused": "true"}}})
+    app.edit(MAP, KEPT)
+    app.reconcile(fail, MAP)
+    assert not app.get(MAP).owner_references
+
+
+@pytest.mark.parametrize(("stored", "desired"), [("false", "true"), ("true", "false")])
+def test_the_manifest_decides_for_a_child_whose_stage_waits(app: App, stored: str, desired: str) -> None:
+    app.edit(MAP, {"metadata": {"annotations": {KEEP: stored}}})
+    app.apply([job()], [child(MAP, metadata={"name": "a", "annotations": {KEEP: desired}})])
+    assert bool(app.get(MAP).owner_references) is (desired == "false")
+
+
+def test_a_predicate_does_not_hide_the_annotation(app: App, run: RunManager) -> None:
+    manager = Manager(app.client, name="keep", http=None, namespaces=[app.namespace])
+    manager.reconciler(APP, naming([child(MAP, "b")]), owns=[Owns(MAP, predicates=[generation_changed])])
+    run(manager)
+    eventually(lambda: app.get(MAP, "b") and app.get()["status"]["conditions"][0]["status"] == "True")
+    app.client.resource(MAP).patch(f"{app.namespace}/b", KEPT)
+    eventually(lambda: not app.get(MAP, "b").owner_references)
+
+
+def test_a_release_that_fails_does_not_hide_the_error_of_the_function() -> None:
+    app = App(client := FakeClient(definition()))
+    app.apply([child(MAP)])
+    app.edit(MAP, KEPT)
+    client.fail_next("patch", "ConfigMap", ForbiddenError("no"))
+    with pytest.raises(RuntimeError, match="a bug"):
+        app.reconcile(fail, MAP)
+    assert app.get(MAP).owner_references
+
+
+@pytest.mark.parametrize("function", [fail, naming([])], ids=["exception", "no longer desired"])
+def test_the_namespace_of_a_kept_child_is_released_too(function: Callable[[Any, Context], None]) -> None:
+    crd = definition()
+    crd["spec"]["scope"] = "Cluster"
+    app = App(client := FakeClient(crd), namespace="")
+    app.apply([child(NAMESPACE), child(NAMESPACE, "b"), child(MAP, metadata={"name": "a", "namespace": "a"})])
+    client.resource(MAP).patch("a/a", KEPT)
+    with suppress(RuntimeError):
+        app.reconcile(function, NAMESPACE, MAP)
+    assert [bool(client.resource(NAMESPACE).get(name).owner_references) for name in "ab"] == [False, True]
