@@ -23,6 +23,8 @@ OLD, NEW = "hf://org/old", "hf://org/new"
 COMMIT = "c0" * 20
 SETUPS = [each.setup for each in (joint_inference, feature_extraction, incremental_learning, video_analytics)]
 EDGE = "job-deployment-edge"
+REJECTION = {"type": "ReplicaFailure", "status": "True", "reason": "FailedCreate", "message": "violates a policy"}
+NO_PODS = {"conditions": [REJECTION], "replicas": 0, "updatedReplicas": 0, "readyReplicas": 0, "availableReplicas": 0}
 
 
 class Scene:
@@ -254,10 +256,22 @@ def test_a_deployment_gives_up_the_cache_when_a_policy_begins_to_reject_its_pods
     scene = Scene("FeatureExtractionService")
     scene.reject_pods(monkeypatch, b"hostPath")
     monkeypatch.setattr(scene.cluster, "run_deployments", lambda: False)
-    failure = {"type": "ReplicaFailure", "status": "True", "reason": "FailedCreate", "message": "violates PodSecurity"}
-    status = {"conditions": [failure], "replicas": 0, "updatedReplicas": 0, "readyReplicas": 0, "availableReplicas": 0}
     assert "hostPath" in str(scene.cluster.all(world.DEPLOYMENT))
-    scene.cluster.patch(world.DEPLOYMENT, "job-deployment-fe", {"status": status}, subresource="status")
+    scene.cluster.patch(world.DEPLOYMENT, "job-deployment-fe", {"status": NO_PODS}, subresource="status")
+    scene.work()
+    assert "hostPath" not in str(scene.cluster.all(world.DEPLOYMENT))
+
+
+def test_a_deployment_gives_up_a_forbidden_cache_after_the_outage_of_a_webhook(monkeypatch: pytest.MonkeyPatch) -> None:
+    scene = Scene("FeatureExtractionService")
+    scene.reject_pods(monkeypatch, b"hostPath")
+    monkeypatch.setattr(scene.cluster, "run_deployments", lambda: False)
+    with monkeypatch.context() as outage:
+        scene.reject_pods(outage, b"-download-", InternalError)
+        scene.cluster.patch(world.DEPLOYMENT, "job-deployment-fe", {"status": NO_PODS}, subresource="status")
+        scene.work()
+        assert "hostPath" in str(scene.cluster.all(world.DEPLOYMENT))
+    scene.manager.clock.advance(rollouts.RETRY_SECONDS)
     scene.work()
     assert "hostPath" not in str(scene.cluster.all(world.DEPLOYMENT))
 

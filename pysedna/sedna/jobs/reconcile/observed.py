@@ -63,7 +63,7 @@ class Rollout:
 
     :param held: the pods and Deployments that must stay unchanged for now. Each name maps to the reason for the wait.
     :param download_pods: the desired pods that download the new models, by name.
-    :param requeue_after: the seconds until a failed download pod is tried again.
+    :param requeue_after: the seconds until a failed download pod, or a rejected dry run, is tried again.
     """
 
     held: Mapping[str, Problem] = field(default_factory=dict)

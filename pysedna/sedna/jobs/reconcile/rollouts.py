@@ -47,6 +47,10 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
     The cache is a hostPath volume, which Pod Security and other policies forbid in many namespaces. To find out whether
     the cache is forbidden, we send two dry-run requests to create a pod, one with the cache and one without. The cache
     counts as forbidden if the first pod is rejected, and the second pod is accepted or gets a different error.
+
+    If both pods get the same error, for example because an admission webhook is down, the question stays open. No event
+    tells us when the cause is gone, and meanwhile a Deployment may have been given a forbidden cache. So ask again
+    later.
     """
     found = snapshot.references
     private = replace(found, hub_downloads=replace(found.hub_downloads, namespace=None))
@@ -57,9 +61,11 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
             # an empty hash gives a name that no real pod has.
             probe = replace(workload, spec_hash="")
             answer = dry_run(download_pod(snapshot.job, probe, storage, ""))
-            if answer is not None and answer != dry_run(download_pod(snapshot.job, probe, other, "")):
+            if answer is None:
+                break
+            if answer != dry_run(download_pod(snapshot.job, probe, other, "")):
                 return replace(snapshot, references=private)
-            break
+            return replace(snapshot, rollout=Rollout(requeue_after=RETRY_SECONDS))
     return snapshot
 
 
@@ -71,10 +77,11 @@ def with_rollout(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
         if _must_download_first(workload, storage, snapshot)
     }
     every = [step for each in steps.values() for step in each]
+    waits = [snapshot.rollout.requeue_after, *(step.retry_after for step in every)]
     rollout = Rollout(
         held={name: problem for name, each in steps.items() if (problem := _hold_reason(each))},
         download_pods={step.pod["metadata"]["name"]: step.pod for step in every if step.pod is not None},
-        requeue_after=min((step.retry_after for step in every if step.retry_after is not None), default=None),
+        requeue_after=min((wait for wait in waits if wait is not None), default=None),
     )
     return replace(snapshot, rollout=rollout)
 
