@@ -151,7 +151,7 @@ def kinds_with(lifecycle: type) -> list[str]:
     return [name for name, kind in JOB_KINDS.items() if isinstance(kind.lifecycle, lifecycle)]
 
 
-def check_example(kind: str, *, ignore: Sequence[str] = (), **options: Any) -> None:
+def check_example(kind: str, *, ignore: Sequence[str] = (), skip: Sequence[str] = (), **options: Any) -> None:
     scenario = Scenario(kind)
     if kind in JOB_KINDS:
         example = {"apiVersion": API_VERSION, "kind": kind, "metadata": KEY._asdict(), "spec": make.spec_of(kind)}
@@ -166,6 +166,8 @@ def check_example(kind: str, *, ignore: Sequence[str] = (), **options: Any) -> N
         reset=scenario.reset,
         quiet=70,
         ignore=[*COUNTERS, *ignore],
+        # A finalizer in a pod template keeps its pods forever, or Kubernetes rejects the pods because of its name.
+        skip=["edit:*.metadata.finalizers", *skip],
         budget=20_000 if ALL_FAULTS else 1000,
         **options,
     )
@@ -187,8 +189,9 @@ def test_a_job_that_has_not_finished_follows_its_edits(kind: str) -> None:
     check_example(
         kind,
         workloads=False,
-        # A lower parallelism stops no pod, and a job that has missed its deadline has finished.
-        skip=["edit:spec.parallelism", "edit:spec.activeDeadlineSeconds"],
+        # A lower parallelism stops no pod, and a job that has missed its deadline has finished. A run keeps the Models
+        # and Datasets with which it has started.
+        skip=["edit:spec.parallelism", "edit:spec.activeDeadlineSeconds", "edit:Model/*", "edit:Dataset/*"],
     )
 
 
