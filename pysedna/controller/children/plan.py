@@ -30,7 +30,6 @@ ONLY_IF_ABSENT = {"resourceVersion": "1"}
 # The server has no error code for a change to an immutable field, so we have to match the message.
 _IMMUTABLE = re.compile(r"immutable|(?:may not|cannot) (?:be )?(?:change|update|add or remove)|Forbidden: updates to")
 _REMOVED_VERSION = re.compile(r"request to convert CR to an invalid group/version: ([\w./-]+)")
-_DIGEST_FIELD = ("f:metadata", "f:annotations", f"f:{tracking.DIGEST}")
 _ALLOCATED = ("clusterIP", "clusterIPs", "healthCheckNodePort")
 # An update cannot remove any field from an object of these kinds.
 _FIXED_AT_CREATION = ("Job", "PersistentVolume", "PersistentVolumeClaim", "Pod")
@@ -178,6 +177,16 @@ def after_rejection(
     raise TemporaryError(f"an immutable field of {desired.id} would change: undo the change{advice}. {error}")
 
 
+def lenient_creation(desired: Desired, apply: Write) -> Write:
+    """Return a create request in place of an `apply` that was rejected because of an unknown field or a duplicate.
+
+    The child gets the annotation `tracking.UNAPPLIABLE`, so that later reconciles do not apply the same manifest again.
+    """
+    annotations = apply.body["metadata"]["annotations"] | {tracking.UNAPPLIABLE: desired.digest}
+    metadata = apply.body["metadata"] | {"annotations": annotations, "resourceVersion": ""}
+    return replace(apply, method="create", body=apply.body | {"metadata": metadata})
+
+
 def dry_run_body(owner: Owner, desired: Desired, stored: Object) -> Json:
     """Return the body for a dry-run creation of `desired` while `stored` still exists.
 
@@ -303,6 +312,9 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
     present = stored.to_dict() | {"apiVersion": body["apiVersion"], "kind": body["kind"]}
     digest = (present["metadata"].get("annotations") or {}).get(tracking.DIGEST)
     changed = digest != desired.digest
+    is_unappliable = not (changed or desired.owns.strict) and stored.annotations.get(tracking.UNAPPLIABLE) == digest
+    if is_unappliable and not _has_other_values(desired, present):
+        return None  # the child was created from this manifest, and the server would reject an apply of the manifest
     if not (entries := present["metadata"].get("managedFields")):
         # Without managedFields we cannot tell which old fields to remove. So first send an apply that makes the server
         # create managedFields. A later write removes the old fields.
@@ -315,11 +327,6 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
         )
     all_content = changed and desired.id.kind not in _FIXED_AT_CREATION
     ours = fields.applied(present, manager)
-    # With strict=False, a manifest with a mistake is sent in a create request, because an apply would be rejected. Our
-    # digest annotation then has a field manager, but not from an apply. Apply the manifest only once it changes.
-    is_lenient = ours is None and not desired.owns.strict and fields.is_set_by(present, _DIGEST_FIELD, manager)
-    if is_lenient and not changed and not _has_other_values(desired, present):
-        return None
     has_other_entries = ours is None or len(entries) > 1
     inherited = fields.inherit(present, body, manager, all_content=all_content) if has_other_entries else None
     # Users remove spec.replicas from a manifest to let an autoscaler take over. If we are the field's manager, an apply

@@ -27,6 +27,7 @@ OWNER_UID = "pysedna.io/owner-uid"
 WRITTEN_FOR = "pysedna.io/written-for"
 DIGEST = "pysedna.io/digest"
 PARTS = "pysedna.io/part-digests"  # the digests of the individual fields of the last applied manifest, see `changes`
+UNAPPLIABLE = "pysedna.io/unappliable-digest"  # the digest of a manifest that only a create request accepts, see `plan`
 # `COMPLETED`, `SECRETS` and `REPLACING` are prefixes. The name of a reconciler is appended to form an annotation name.
 COMPLETED = "completed.pysedna.io/"  # on the owner: its completed Jobs, see `kinds.job`
 PROPAGATION = "pysedna.io/deletion"  # on the owner: its deletion policy, see `propagation`
@@ -46,6 +47,7 @@ _TRACKING = (
     WRITTEN_FOR,
     DIGEST,
     PARTS,
+    UNAPPLIABLE,
     PROPAGATION,
     PAUSED,
     WHEN_DELETED,

@@ -12,7 +12,6 @@ the child keeps changing. Sometimes we learn only after dropping an event that a
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import replace
 
 from informers import (
     AlreadyExistsError,
@@ -156,7 +155,7 @@ class ChildWriter:
                 raise
             # An apply rejects unknown fields. With strict=False, fall back to a create request, which drops them.
             if stored is None and not desired.owns.strict and "failed to create typed patch object" in error.message:
-                write = replace(write, method="create", body=plan.with_version(write.body, {"resourceVersion": ""}))
+                write = plan.lenient_creation(desired, write)
                 return write, self._client.send(desired.kind, desired.id, write)
             if stored is None or write.method != "apply":
                 raise

@@ -251,6 +251,14 @@ def test_a_child_that_was_created_despite_a_mistake_needs_no_update(app: App, ma
     assert condition(app.get())["reason"] in ("ChildrenReady", "ChildNotReady")
 
 
+def test_undoing_the_rejected_edit_of_a_manifest_with_a_mistake_ends_the_failure(app: App) -> None:
+    app.apply([first := child(MAP, bogus=1, data={"a": "1"})], strict=False)
+    with pytest.raises(ApiError):
+        app.apply([child(MAP, bogus=1, data={"a": "2"})], strict=False)
+    app.apply([first], strict=False)
+    assert condition(app.get())["status"] == "True"
+
+
 @pytest.mark.parametrize(("requested", "fits"), [("1500m", True), ("3", False)])
 def test_a_child_is_not_replaced_by_one_that_exceeds_the_whole_quota(requested: str, fits: bool) -> None:
     amounts = f"requested: cpu={requested},pods=1, used: cpu=1,pods=1, limited: cpu=2,pods=1"
