@@ -259,6 +259,11 @@ def test_undoing_the_rejected_edit_of_a_manifest_with_a_mistake_ends_the_failure
     assert condition(app.get())["status"] == "True"
 
 
+def test_a_stateful_set_with_negative_replicas_is_rejected(app: App) -> None:
+    with pytest.raises(ApiError, match="replicas"):
+        app.apply([workload(STATEFUL_SET, replicas=-1)])
+
+
 @pytest.mark.parametrize(("requested", "fits"), [("1500m", True), ("3", False)])
 def test_a_child_is_not_replaced_by_one_that_exceeds_the_whole_quota(requested: str, fits: bool) -> None:
     amounts = f"requested: cpu={requested},pods=1, used: cpu=1,pods=1, limited: cpu=2,pods=1"

@@ -185,7 +185,7 @@ class StatefulSetRules(KindRules):
         # A StatefulSet deletes the pods beyond spec.replicas, so raise spec.replicas to cover all existing pods. Skip
         # this if the user has changed ordinals.start. With a shifted range of ordinals, extra replicas would create
         # pods that neither the old nor the new spec asks for.
-        if not has_moved and adopted > spec.get("replicas", 1):
+        if not has_moved and adopted > spec.get("replicas", 1) >= 0:
             body = body | {"spec": spec | {"replicas": adopted}}
         if self._dry_run:  # a dry run shows the StatefulSet as it will be after the next reconcile
             return creation if "replicas" in spec else replace(creation, body=body)
