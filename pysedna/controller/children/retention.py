@@ -153,8 +153,10 @@ def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, o
 
     There is one exception. The server may have rejected a desired child because a resource such as a node port or a
     quota is in use. If an obsolete child of the same kind uses that resource, it would block the desired child forever,
-    so it is deleted first. The desired child may still be rejected afterwards. So a child that holds data is never
-    deleted first.
+    so it is deleted first.
+
+    Both rules are guesses. So a child that holds data is never deleted first, and is kept while any desired child does
+    not exist.
 
     :param unwritten: the desired children that have an error, or that are waiting to be written
     """
@@ -162,15 +164,14 @@ def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, o
     kinds, keys = {child[:2] for child in missing}, {child.key for child in missing}
     used = {address for each in unwritten if each.stored is not None for address in references(each.stored.to_dict())}
 
-    def is_needed(child: ChildId) -> bool:
-        return child[:2] in kinds or child.key in keys or not used.isdisjoint(addresses(child))
-
-    def is_in_the_way(child: Stored) -> bool:
+    def can_go(child: Stored) -> bool:
+        is_needed = child.id[:2] in kinds or child.id.key in keys or not used.isdisjoint(addresses(child.id))
         if _holds_data(child.id, child.owns) or deletes_claims(child.obj):
-            return False
-        return any(each.id[:2] == child.id[:2] and is_obstacle(child.obj, each.error) for each in unwritten)
+            return not (only_obstacles or is_needed or missing)
+        errors = [each.error for each in unwritten if each.id[:2] == child.id[:2]]
+        return not (only_obstacles or is_needed) or any(is_obstacle(child.obj, error) for error in errors)
 
-    return [child for child in obsolete if not (only_obstacles or is_needed(child.id)) or is_in_the_way(child)]
+    return [*filter(can_go, obsolete)]
 
 
 def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool = False) -> list[Stored]:

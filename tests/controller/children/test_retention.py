@@ -147,3 +147,8 @@ def test_an_old_child_goes_before_its_rejected_successor_only_if_it_is_in_the_wa
     old = old._replace(obj=Object.from_dict(old.obj.to_dict() | {"spec": spec}))
     rejected = Outcome(new.id, new.owns, error=ApiError(message, status=403))
     assert retention.deletable_now([old], [rejected], only_obstacles=False) == ([old] if is_deleted else [])
+
+
+def test_a_child_with_data_stays_while_any_desired_child_is_missing() -> None:
+    claim, other = child(CLAIM, "ns/data", prune=True), child(DEPLOYMENT, "ns/web")
+    assert retention.deletable_now([claim, NEAR], [Outcome(other.id, other.owns)], only_obstacles=False) == [NEAR]
