@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
 from itertools import chain
 
-from informers import Json, KindNotFoundError, Object, to_json
+from informers import InformersError, Json, KindNotFoundError, Object, to_json
 from informers.objects import from_object
 from informers.support import expect
+from leaderelection import NotLeading
 from pysedna.controller.children import plan, retention, tracking
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
@@ -29,7 +31,7 @@ from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.children.retries import FailedWrite, Request
 from pysedna.controller.children.tracking import ChildId, Relation
 from pysedna.controller.children.writer import ChildWriter
-from pysedna.controller.errors import OwnershipConflict, TemporaryError
+from pysedna.controller.errors import ControllerError, OwnershipConflict, TemporaryError
 from pysedna.controller.helpers.changes import merge_patch, with_changes
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.request_pool import Task
@@ -146,24 +148,31 @@ class ChildSet:
                 for rules, of_kind in self._record_keepers():
                     rules.after_prune(of_kind)
 
-    def release_kept(self) -> None:
-        """Remove the owner reference from each child that must outlive the owner.
+    def release_kept(self) -> bool:
+        """Remove the owner reference from each child that must outlive the owner. Return whether that succeeded.
 
         Applying and pruning remove these references too, so this method is needed only if `has_handled_all` is false
         after a reconcile. A user who wants to rescue a child from an owner whose reconciles fail annotates the child,
         and then deletes the owner. If the child still had its reference, the garbage collector would delete the child.
+
+        A failed request is only logged, so that it neither stops the other requests nor hides the reconcile's error.
         """
 
         def is_kept(child: Stored) -> bool:
             declared = self._declared.get(child.id)
             return (child.retention if declared is None else plan.retention_of(declared, child.obj)) is Retention.KEEP
 
-        owner = self.owner.latest
+        owner, has_released_all = self.owner.latest, True
         ours = [child for child in self._engine.kinds.stored(owner) if retention.is_deletable(child.obj, owner)]
         for child in retention.with_namespaces([*filter(is_kept, ours)], ours):
             if owner.is_referenced_by(child.obj):
                 client = ChildClient(self.owner, self._client.memory, self._attempt.client_for(_RELEASE_SECONDS))
-                client.change(child.obj, partial(plan.release, owner))
+                try:
+                    client.change(child.obj, partial(plan.release, owner))
+                except (InformersError, ControllerError, NotLeading) as error:
+                    self.owner.log(logging.WARNING, "cannot remove the owner reference of %s: %s", child.id, error)
+                    has_released_all = False
+        return has_released_all
 
     def forget_all(self) -> None:
         """Clean up our annotations, such as the list of completed Jobs, on an owner that we no longer manage."""

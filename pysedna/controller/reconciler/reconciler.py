@@ -13,14 +13,13 @@ from dataclasses import replace
 
 from cachetools import TTLCache
 
-from informers import FieldSelector, InformersError, InvalidNameError, Json, Object, ObjectKey, ScopeError
-from leaderelection import NotLeading
+from informers import FieldSelector, InvalidNameError, Json, Object, ObjectKey, ScopeError
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.engine import Engine
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.pause import is_paused
-from pysedna.controller.errors import ControllerError, TerminalError
+from pysedna.controller.errors import TerminalError
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import Cache, get_live
 from pysedna.controller.loop.controller import KeyFilter
@@ -148,8 +147,8 @@ class ObjectReconciler:
                 return Finalization(owner, children, session).run(self._events.deletions.get(obj.uid))
             return Reconciliation(owner, children, session).run()
         finally:
-            if not (children.has_handled_all or is_finalizing):  # our finalizer releases the kept children itself
-                self._release_kept(children)
+            if not (children.has_handled_all or children.release_kept()):
+                self._queue.add_after(key, _RELEASE_RETRY_SECONDS)
             if children.needs_another_reconcile():
                 self._queue.add(key)
             # Remember a finalized object, so that `_delete_late_children` can delete children that appear afterwards.
@@ -177,15 +176,6 @@ class ObjectReconciler:
             obj = Object.from_dict(obj.to_dict() | {"status": with_status})
         owner, children, session = self._begin(obj, self._new_record(obj), attempt)
         return Reconciliation(owner, children, session), children
-
-    def _release_kept(self, children: ChildSet) -> None:
-        """Call `ChildSet.release_kept`. An error is only logged, so that it cannot hide the reconcile's own error."""
-        owner = children.owner
-        try:
-            children.release_kept()
-        except (InformersError, ControllerError, NotLeading) as error:
-            owner.log(logging.WARNING, "cannot remove the owner reference of a child that must be kept: %s", error)
-            self._queue.add_after(owner.obj.key, _RELEASE_RETRY_SECONDS)
 
     def _new_record(self, obj: Object) -> Record:
         return Record(obj, self._clock, reports_status=self.spec.reports_status)

@@ -79,14 +79,26 @@ def test_a_predicate_does_not_hide_the_annotation(app: App, run: RunManager) -> 
     eventually(lambda: not app.get(MAP, "b").owner_references)
 
 
-def test_a_release_that_fails_does_not_hide_the_error_of_the_function() -> None:
-    app = App(client := FakeClient(definition()))
-    app.apply([child(MAP)])
+@pytest.mark.parametrize("paused", ["true", "false"])
+def test_an_annotated_child_is_released_while_the_deletion_of_its_owner_is_stuck(app: App, paused: str) -> None:
+    app.reconcile(naming([child(MAP)]), MAP, finalize=fail)
+    app.edit(APP, {"metadata": {"annotations": {"pysedna.io/paused": paused}}})
+    app.client.resource(APP).delete(app.key)
     app.edit(MAP, KEPT)
+    with suppress(RuntimeError):
+        app.reconcile(fail, MAP, finalize=fail)
+    assert not app.get(MAP).owner_references
+
+
+def test_a_release_that_fails_stops_no_other_and_does_not_hide_the_error_of_the_function() -> None:
+    app = App(client := FakeClient(definition()))
+    app.apply([child(MAP, name) for name in "abc"])
+    for name in "abc":
+        client.resource(MAP).patch(f"default/{name}", KEPT)
     client.fail_next("patch", "ConfigMap", ForbiddenError("no"))
     with pytest.raises(RuntimeError, match="a bug"):
         app.reconcile(fail, MAP)
-    assert app.get(MAP).owner_references
+    assert sum(len(each.owner_references) for each in client.stored(*MAP)) == 1
 
 
 @pytest.mark.parametrize("function", [fail, naming([])], ids=["exception", "no longer desired"])
