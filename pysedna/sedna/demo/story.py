@@ -138,7 +138,7 @@ def trainer_is_deleted(story: Story) -> str:
     _check_no_surplus(story)
     _check_created(story, mark, {first.name: len(hit)})
     _check_untouched(story, mark, allowed=[first.name])
-    return f"each was replaced exactly once (2 deletes in {took:.2f} s)"
+    return f"each was replaced exactly once (last 2 within {took:.2f} s)"
 
 
 def service_is_damaged(story: Story) -> str:
