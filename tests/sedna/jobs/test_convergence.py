@@ -27,7 +27,11 @@ from tests.sedna.jobs import make, world
 from tests.sedna.jobs.kinds import JOB_KINDS
 from tests.sedna.jobs.recording_sink import RecordingSink
 
-pytestmark = pytest.mark.slow
+pytestmark = [
+    pytest.mark.slow,
+    # Sedna's CRDs accept a port without a number, but Kubernetes rejects a pod that has such a port.
+    pytest.mark.filterwarnings("ignore:.*keeps rejecting a write.*containerPort:pysedna.testing.ConvergenceWarning"),
+]
 
 Step = Callable[[FakeClient], None]
 ALL_FAULTS = bool(os.environ.get("ALL_FAULTS"))
@@ -41,6 +45,17 @@ EDITED_REFERENCES = [
     make.secret("alpha"),
 ]
 DEFINITIONS = crds()
+# The large budget reaches these edits. After each of them, the result depends on the history on purpose.
+FINALIZERS = "edit:*.metadata.finalizers"  # such a pod is never removed, or is rejected because of the finalizer's name
+REPLICAS = "edit:spec.replicas"  # without this field, a user may scale the Deployment
+INPUTS = ["edit:Model/*", "edit:Dataset/*"]  # a run keeps the Models and Datasets with which it has started
+# These edits switch between a valid and an invalid spec. A job that becomes invalid keeps its workers.
+VALIDITY = [
+    "edit:spec.completions",
+    "edit:spec.template.spec.containers",
+    "edit:spec.template.spec.nodeName",
+    "edit:spec.transmitter*",
+]
 
 
 class Scenario:
@@ -151,7 +166,7 @@ def kinds_with(lifecycle: type) -> list[str]:
     return [name for name, kind in JOB_KINDS.items() if isinstance(kind.lifecycle, lifecycle)]
 
 
-def check_example(kind: str, *, ignore: Sequence[str] = (), skip: Sequence[str] = (), **options: Any) -> None:
+def check_example(kind: str, *, ignore: Sequence[str] = (), **options: Any) -> None:
     scenario = Scenario(kind)
     if kind in JOB_KINDS:
         example = {"apiVersion": API_VERSION, "kind": kind, "metadata": KEY._asdict(), "spec": make.spec_of(kind)}
@@ -166,8 +181,6 @@ def check_example(kind: str, *, ignore: Sequence[str] = (), skip: Sequence[str] 
         reset=scenario.reset,
         quiet=70,
         ignore=[*COUNTERS, *ignore],
-        # A finalizer in a pod template keeps its pods forever, or Kubernetes rejects the pods because of its name.
-        skip=["edit:*.metadata.finalizers", *skip],
         budget=20_000 if ALL_FAULTS else 1000,
         **options,
     )
@@ -180,19 +193,17 @@ def test_a_kind_converges_from_its_example(kind: str) -> None:
     elif kind in ("IncrementalLearningJob", "LifelongLearningJob"):
         # The data counts how often the job has started over. Rounds need a local controller: see the steps below.
         check_example(kind, ignore=["*.conditions.data"], skip=["unreached"])
+    elif kind == "FeatureExtractionService" and ALL_FAULTS:
+        check_example(kind, skip=[FINALIZERS, REPLICAS])
     else:
         check_example(kind)
 
 
 @pytest.mark.parametrize("kind", kinds_with(RunsToCompletion))
 def test_a_job_that_has_not_finished_follows_its_edits(kind: str) -> None:
-    check_example(
-        kind,
-        workloads=False,
-        # A lower parallelism stops no pod, and a job that has missed its deadline has finished. A run keeps the Models
-        # and Datasets with which it has started.
-        skip=["edit:spec.parallelism", "edit:spec.activeDeadlineSeconds", "edit:Model/*", "edit:Dataset/*"],
-    )
+    # A lower parallelism stops no pod, and a job that has missed its deadline has finished.
+    skip = ["edit:spec.parallelism", "edit:spec.activeDeadlineSeconds"]
+    check_example(kind, workloads=False, skip=[*skip, FINALIZERS, *INPUTS, *VALIDITY] if ALL_FAULTS else skip)
 
 
 @pytest.mark.parametrize("kind", kinds_with(RunsToCompletion))
