@@ -382,8 +382,9 @@ class Controller:
                 # could move between the two steps, and two replicas would reconcile it at once.
                 with self._lock:
                     self._running.add(key)
-                # Check `stop` too, because a queue that is shutting down still hands out the keys that were ready.
-                if self._is_ours(key) and not stop.is_set():
+                if not self._is_ours(key):
+                    self.queue.forget(key)  # the key may have failed here before it moved to another replica
+                elif not stop.is_set():  # a queue that is shutting down still hands out the keys that were ready
                     self.processor.process(key, stop)
             except BaseException as error:  # noqa: BLE001 - `run` re-raises even SystemExit, which ends the controller
                 self._fatal = error

@@ -146,6 +146,17 @@ def test_a_replica_forgets_the_objects_that_it_gives_up_and_counts_only_its_own_
     assert sorted(forgotten) == sorted(key for key in KEYS if bucket_of(str(key)) >= 64)
 
 
+def test_a_retry_of_a_key_that_has_moved_away_drops_its_failure_count(run, client):
+    first, second = replica(client, "a"), replica(client, "b")
+    run(first)
+    run(second)
+    eventually(lambda: buckets(first, second) == [64, 64])
+    queues = [manager.controllers()[0].queue for manager in (first, second)]
+    for queue in queues:
+        queue.add_rate_limited(MOVING)
+    eventually(lambda: [queue.num_requeues(MOVING) for queue in queues] == [0, 0])
+
+
 def test_a_deletion_that_was_seen_while_another_replica_had_the_key_counts_as_evidence(run, client):
     def reconcile(obj, context):
         if obj["metadata"]["name"] == MOVING.name:
