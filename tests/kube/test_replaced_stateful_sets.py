@@ -298,6 +298,19 @@ def test_a_replacement_waits_until_a_partition_no_longer_holds_a_rollout(plane: 
     assert db.uids(CLAIM) == db.claims
 
 
+def test_a_partition_holds_a_replacement_even_if_the_stateful_set_has_forgotten_its_old_revision(
+    plane: ControlPlane,
+) -> None:
+    db = Database(plane)
+    db.roll_out(partly_updated := with_image(manifest(**partition(1)), "web:2"))
+    plane.client.resource(STATEFUL_SET).delete(db.get(STATEFUL_SET).key, propagation="Orphan")
+    eventually(lambda: db.get(STATEFUL_SET) is None)
+    db.roll_out(partly_updated)
+    held = with_image(manifest(**partition(1), serviceName="other"), "web:2")
+    eventually(lambda: "the partition 1 holds a rollout" in db.step(held)["message"])
+    assert db.get(POD, "a-0").uid in db.pods
+
+
 def test_a_replacement_does_not_start_a_partitioned_rollout(plane: ControlPlane) -> None:
     db, new = Database(plane), with_image(manifest(**partition(1), **PARALLEL), "web:2")
     eventually(lambda: "would hold the new pod template" in db.step(new)["message"])

@@ -230,7 +230,8 @@ class StatefulSetRules(KindRules):
 
     def _wait_until_replaceable(self, child: Desired, stored: Object, new_spec: Json) -> None:
         self._correct_status(stored)
-        obstacle = succession.obstacle(child, stored, new_spec)
+        selector = LabelSelector.from_dict(stored.to_dict()["spec"]["selector"])
+        obstacle = succession.obstacle(child, stored, new_spec, self._pods(stored.key, selector))
         if not obstacle and (write := succession.retain_claims(self._owner.engine.name, stored)):
             self._client.send(child.kind, child.id, write)
             obstacle = succession.NOT_OBSERVED

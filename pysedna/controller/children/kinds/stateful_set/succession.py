@@ -29,6 +29,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import re
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -93,14 +94,20 @@ def recording(reconciler: str, key: ObjectKey, is_replaced: bool, owner: Object)
     return {"metadata": {"annotations": {tracking.REPLACING + reconciler: value or None}}}
 
 
-def obstacle(child: Desired, stored: Object, new_spec: Json) -> str:
-    """Return why it is not yet safe to replace `stored` by a StatefulSet with `new_spec`, or "" if it is safe."""
+def obstacle(child: Desired, stored: Object, new_spec: Json, pods: Iterable[Object]) -> str:
+    """Return why it is not yet safe to replace `stored` by a StatefulSet with `new_spec`, or "" if it is safe.
+
+    :param pods: the pods that match the selector of `stored`
+    """
     status = stored.get("status", {})
     if status.get("observedGeneration") != stored.generation:
         return NOT_OBSERVED
     if not (partition := new_spec.get("updateStrategy", {}).get("rollingUpdate", {}).get("partition")):
         return ""
-    if status.get("currentRevision") != status.get("updateRevision"):
+    # A StatefulSet that has adopted existing pods does not list their revisions in its status, so check the pods too.
+    ours = [pod for pod in pods if pod.controller and pod.controller.uid == stored.uid and not pod.deletion_timestamp]
+    revisions = {status.get("currentRevision"), *(pod.labels.get("controller-revision-hash") for pod in ours)}
+    if revisions - {status.get("updateRevision"), None}:
         return f"the partition {partition} holds a rollout: finish the rollout by setting the partition to 0"
     if ("spec", "template") not in changes.unchanged(child, stored):
         return f"the partition {partition} would hold the new pod template: change the template in a separate step"
