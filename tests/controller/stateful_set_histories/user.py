@@ -142,13 +142,17 @@ class User:
     def follow_advice(self, state: State) -> None:
         """Delete a pod if Ready asks for that. The operator may ask only if the user has left the pod without owner."""
         message = condition(state.database, "Ready").get("message", "") if state.database else ""
-        if self._has_removed_stateful_set and (advice := re.search(r"the pod (\S+),.*delete the pod", message)):
-            for pod in state.pods:
-                if pod.name == advice[1] and pod.controller is None and pod.uid not in self.consent.deleted_pods:
-                    self._world.log("user", f"deletes the pod {pod.name}, as Ready advises")
-                    self.consent.deleted_pods.add(pod.uid)
-                    with suppress(NotFoundError, ConflictError):
-                        self._world.client.resource(POD).delete(pod.key, uid=pod.uid)
+        names = re.findall(r"the pod (\S+),.*delete the pod", message)
+        if "has to be replaced, but the partition" in message and state.stateful_set is not None:
+            # Ready has room for one message, so this wait hides the advice about pods that the selector does not match.
+            selector = state.stateful_set["spec"]["selector"]["matchLabels"]
+            names = [pod.name for pod in state.pods if not selector.items() <= pod.labels.items()]
+        for pod in state.pods if self._has_removed_stateful_set else ():
+            if pod.name in names and pod.controller is None and pod.uid not in self.consent.deleted_pods:
+                self._world.log("user", f"deletes the pod {pod.name}, which the StatefulSet cannot adopt")
+                self.consent.deleted_pods.add(pod.uid)
+                with suppress(NotFoundError, ConflictError):
+                    self._world.client.resource(POD).delete(pod.key, uid=pod.uid)
 
     def repeat_lost_writes(self) -> bool:
         """Set the replicas and the partition again if they may have been lost. Return whether that was needed."""
