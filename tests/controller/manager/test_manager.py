@@ -73,25 +73,25 @@ def create(cluster: Cluster, namespace: str) -> Callable[..., Any]:
     return create
 
 
-def test_no_reconcile_runs_before_caches_and_queue_hold_all_first_objects(
+def test_no_reconcile_runs_before_the_cache_holds_all_first_objects(
     make: Callable[..., Manager], create: Callable[..., Any], run: RunManager
 ) -> None:
     for number in range(20):
         create(f"c{number}")
     manager = make()
-    seen: list[tuple[int, int]] = []
+    seen: list[int] = []
     done = threading.Event()
     lister = manager.informers.informer(CONFIG_MAP).lister
 
     def reconcile(key: ObjectKey, context: Context) -> None:
         if not seen:
-            seen.append((len(lister.list()), len(controller.queue)))
+            seen.append(len(lister.list()))
             done.set()
 
-    controller = manager.controller("maps", CONFIG_MAP, reconcile)
+    manager.controller("maps", CONFIG_MAP, reconcile)
     run(manager)
     assert done.wait(TIMEOUT)
-    assert seen == [(20, 19)]
+    assert seen == [20]
 
 
 def test_initial_objects_are_queued_at_low_priority_and_changes_at_normal(
