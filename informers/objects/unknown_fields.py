@@ -1,4 +1,4 @@
-"""Keep the fields that a model class does not declare, when a model is written back. All functions are pure.
+"""Pure functions that prevent an update from deleting the fields that a model class does not declare.
 
 A model class may be older than the server, or may declare only a few fields. Decoding an object into such a class drops
 all other fields, which this module calls unknown fields. Writing the model back without a merge would delete them on

@@ -1,4 +1,4 @@
-"""Pure functions that tell from a rejected write whether an existing child occupies something that the write needs.
+"""Pure functions that decide whether an old child is the reason why the API server has rejected a new child.
 
 The API server has no error codes for an occupied node port or a full quota, and admission webhooks choose their own
 wording. So these functions have to read the error's message.
@@ -20,10 +20,10 @@ _EXCLUSIVE = ("clusterIP", "clusterIPs", "healthCheckNodePort", "host", "hostnam
 
 
 def is_obstacle(child: Object, error: Exception | None) -> bool:
-    """Return whether deleting `child` may remove the cause of `error`, the rejection of another object of its kind.
+    """Return whether `child` may be the reason why another object of the same kind was rejected with `error`.
 
-    That is the case if a quota is used up. It is also the case if the error says that something is occupied, and names
-    either `child` or one of its node ports, addresses or hosts.
+    The result is True if a quota is used up. The result is also True if the error says that something is occupied, and
+    names either `child` or one of the child's node ports, addresses or hosts.
     """
     if not isinstance(error, ApiError) or error.retriable:
         return False
@@ -34,7 +34,10 @@ def is_obstacle(child: Object, error: Exception | None) -> bool:
 
 
 def is_quota_used_up(error: ApiError) -> bool:
-    """Return whether an object was rejected because of a ResourceQuota into which it would fit if it were alone."""
+    """Return whether an object was rejected because other objects have used up a ResourceQuota.
+
+    Return False if the object requests more than the whole quota, because deleting other objects would not help.
+    """
     if (quota := _QUOTA.search(error.message)) is None:
         return False
     requested, limited = (dict(item.split("=") for item in text.split(",")) for text in quota.groups())

@@ -379,7 +379,10 @@ def _manage(stored: Object, entries: list[Json], cause: str) -> Write:
 
 
 def retention_of(desired: Desired, stored: Object | None) -> Retention:
-    """Return when a desired child is deleted. The manifest's annotations take precedence over those of `stored`."""
+    """Return the `Retention` of a desired child, which says on which occasions the child may be deleted.
+
+    If both the manifest and the stored child have an annotation such as pysedna.io/keep, the manifest's value is used.
+    """
     present: Mapping[str, str] = {} if stored is None else stored.annotations
     annotations = {name: present[name] for name in KEEP_ANNOTATIONS if name in present}
     return retention(desired.id, desired.owns, annotations | desired.manifest["metadata"].get("annotations", {}))

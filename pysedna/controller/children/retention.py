@@ -92,13 +92,17 @@ def keep_namespaces(stages: list[list[Desired]], stored: Callable[[], Iterable[S
 
 
 def with_namespaces(kept: Sequence[Stored], children: Iterable[Stored]) -> list[Stored]:
-    """Return the `kept` children, and each Namespace among `children` whose deletion would delete one of them."""
+    """Return the `kept` children, followed by each Namespace in `children` that contains a kept child."""
     occupied = {child.obj.namespace for child in kept}
     return [*kept, *(child for child in children if _is_namespace(child.id, occupied) and child not in kept)]
 
 
 def keep_changed(event: Event) -> bool:
-    """Return whether an update event changes an annotation that keeps a child. Other predicates may drop that event."""
+    """Return whether an update has changed a child's annotation pysedna.io/keep or helm.sh/resource-policy.
+
+    Such an update must trigger a reconcile even if the user's predicates reject it, because we may have to remove the
+    child's owner reference.
+    """
     if event.old is None or event.new is None:
         return False
     return any(event.old.annotations.get(name) != event.new.annotations.get(name) for name in KEEP_ANNOTATIONS)
@@ -155,8 +159,8 @@ def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, o
     quota is in use. If an obsolete child of the same kind uses that resource, it would block the desired child forever,
     so it is deleted first.
 
-    Both rules are guesses. So a child that holds data is never deleted first, and is kept while any desired child does
-    not exist.
+    We cannot know for certain which desired child replaces an obsolete child. To avoid losing data, an obsolete child
+    that holds data is therefore kept until all desired children exist, even if it blocks one of them.
 
     :param unwritten: the desired children that have an error, or that are waiting to be written
     """

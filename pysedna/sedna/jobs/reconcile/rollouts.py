@@ -48,9 +48,9 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
     the cache is forbidden, we send two dry-run requests to create a pod, one with the cache and one without. The cache
     counts as forbidden if the first pod is rejected, and the second pod is accepted or gets a different error.
 
-    If both pods get the same error, for example because an admission webhook is down, the question stays open. No event
-    tells us when the cause is gone, and meanwhile a Deployment may have been given a forbidden cache. So ask again
-    later.
+    If both pods get the same error, for example because an admission webhook is down, we cannot tell whether the cache
+    is forbidden. The workers then get the cache. No event tells us when the webhook is back, so the returned snapshot
+    requests another reconcile, which repeats the dry runs.
     """
     found = snapshot.references
     private = replace(found, hub_downloads=replace(found.hub_downloads, namespace=None))

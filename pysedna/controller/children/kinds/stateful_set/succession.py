@@ -104,7 +104,8 @@ def obstacle(child: Desired, stored: Object, new_spec: Json, pods: Iterable[Obje
         return NOT_OBSERVED
     if not (partition := new_spec.get("updateStrategy", {}).get("rollingUpdate", {}).get("partition")):
         return ""
-    # A StatefulSet that has adopted existing pods does not list their revisions in its status, so check the pods too.
+    # A StatefulSet may have adopted pods with an older template, for example after a restore. Its status then shows no
+    # unfinished rollout. So also compare the revision in each pod's label with the latest revision.
     ours = [pod for pod in pods if pod.controller and pod.controller.uid == stored.uid and not pod.deletion_timestamp]
     revisions = {status.get("currentRevision"), *(pod.labels.get("controller-revision-hash") for pod in ours)}
     if revisions - {status.get("updateRevision"), None}:
