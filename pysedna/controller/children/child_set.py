@@ -156,6 +156,7 @@ class ChildSet:
         and then deletes the owner. If the child still had its reference, the garbage collector would delete the child.
 
         A failed request is only logged, so that it neither stops the other requests nor hides the reconcile's error.
+        For the same reasons, a namespace that cannot be read is skipped.
         """
 
         def is_kept(child: Stored) -> bool:
@@ -163,7 +164,8 @@ class ChildSet:
             return (child.retention if declared is None else plan.retention_of(declared, child.obj)) is Retention.KEEP
 
         owner, has_released_all = self.owner.latest, True
-        ours = [child for child in self._engine.kinds.stored(owner) if retention.is_deletable(child.obj, owner)]
+        stored = self._engine.kinds.stored(owner, may_miss=True)
+        ours = [child for child in stored if retention.is_deletable(child.obj, owner)]
         for child in retention.with_namespaces([*filter(is_kept, ours)], ours):
             if owner.is_referenced_by(child.obj):
                 client = ChildClient(self.owner, self._client.memory, self._attempt.client_for(_RELEASE_SECONDS))

@@ -100,15 +100,18 @@ class OwnedKinds:
         statuses = [owned.cache.informer.status() for owned in self._kinds.values()]
         return any(not status.synced and not status.last_error for status in statuses)
 
-    def stored(self, owner: Owner, kind: tuple[str, str] | None = None) -> list[Stored]:
-        """Return the cached objects that may be children of `owner`, of one kind or of all."""
+    def stored(self, owner: Owner, kind: tuple[str, str] | None = None, *, may_miss: bool = False) -> list[Stored]:
+        """Return the cached objects that may be children of `owner`, of one kind or of all.
+
+        :param may_miss: skip the namespaces whose cache has not synced, even if `owner` is being deleted
+        """
         found: dict[str, Stored] = {}  # by uid: a kind may be cached in two API versions
         for owned in self._kinds.values() if kind is None else [self[kind]]:
             # `Cache.by_index` skips namespaces whose cache has not synced yet, so it can miss children. Normally that
             # is fine, because a missed child triggers another reconcile when it arrives in the cache. But an owner that
             # is being deleted may be gone before that reconcile. For such an owner, use the informer's lister, which
-            # skips no namespace.
-            by_index = (owned.cache.informer.lister if owner.is_deleted else owned.cache).by_index
+            # waits for every namespace, and raises if one of them cannot be read.
+            by_index = (owned.cache.informer.lister if owner.is_deleted and not may_miss else owned.cache).by_index
             for child in (*by_index(self._index, owner.obj.uid), *by_index(self._index, str(owner.obj.key))):
                 found.setdefault(child.uid, Stored(child, owned.owns))
         return [*found.values()]

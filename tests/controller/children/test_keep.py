@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import pytest
@@ -9,11 +10,13 @@ import pytest
 from informers import ForbiddenError, InvalidError
 from pysedna.controller import Context, Manager, Owns, generation_changed
 from pysedna.controller.children.retention import KEEP
+from pysedna.controller.children.tracking import CONTROLLER
 from pysedna.testing import FakeClient
-from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, definition, job, naming
+from tests.controller.children.apps import APP, JOB, MAP, SECRET, App, Json, child, definition, job, naming
 from tests.support.cluster import Cluster
 from tests.support.managers import RunManager
 from tests.support.waiting import eventually
+from workqueue.testing import FakeClock
 
 KEPT = {"metadata": {"annotations": {KEEP: "true"}}}
 NAMESPACE = ("v1", "Namespace")
@@ -99,6 +102,41 @@ def test_a_release_that_fails_stops_no_other_and_does_not_hide_the_error_of_the_
     with pytest.raises(RuntimeError, match="a bug"):
         app.reconcile(fail, MAP)
     assert sum(len(each.owner_references) for each in client.stored(*MAP)) == 1
+
+
+def test_a_release_that_fails_is_retried_although_nothing_else_queues_the_owner(run: RunManager) -> None:
+    app, clock = App(client := FakeClient(definition())), FakeClock()
+    app.apply([child(MAP)])
+    app.edit(APP, {"metadata": {"annotations": {"pysedna.io/paused": "true"}}})
+    app.reconcile(fail, MAP)  # writes the status now, so that the manager below causes no event of the owner
+    app.edit(MAP, KEPT)
+    client.fail_next("patch", "ConfigMap", ForbiddenError("no"), times=3)
+    manager = Manager(client, name="keep", http=None, clock=clock)
+    manager.reconciler(APP, fail, owns=[MAP], name=app.get(MAP).labels[CONTROLLER])
+    run(manager)
+    eventually(lambda: clock.advance(1) or not app.get(MAP).owner_references)
+
+
+def test_a_namespace_that_cannot_be_read_does_not_prevent_the_release_during_a_deletion(
+    run: RunManager, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    app = App(client := FakeClient(definition()))
+    backend = client.resource(SECRET).backend
+
+    def send_or_refuse(send: Callable[..., Any], request: Any, *args: Any, **options: Any) -> Any:
+        if (request.info.kind, request.namespace) == ("Secret", "closed"):
+            raise ForbiddenError("no")
+        return send(request, *args, **options)
+
+    app.reconcile(naming([child(MAP)]), MAP, finalize=fail)
+    client.resource(APP).delete(app.key)
+    app.edit(MAP, KEPT)
+    for method in ("call", "watch"):
+        monkeypatch.setattr(backend, method, partial(send_or_refuse, getattr(backend, method)))
+    manager = Manager(client, name="keep", http=None, namespaces=["default", "closed"])
+    manager.reconciler(APP, fail, owns=[MAP, SECRET], finalize=fail, name=app.get(MAP).labels[CONTROLLER])
+    run(manager)
+    eventually(lambda: not app.get(MAP).owner_references)
 
 
 @pytest.mark.parametrize("function", [fail, naming([])], ids=["exception", "no longer desired"])
