@@ -132,15 +132,15 @@ class ObjectReconciler:
         is_finalizing = self.spec.is_finalizing(obj)
         if is_finalizing and self.shared.engine.kinds.is_loading():
             return _LOADING  # a cache of children is still loading, so the cleanup could miss some children
-        if obj.deletion_timestamp is not None:
-            if not is_finalizing:
-                return None
-            # The cache is updated before the watch event reaches our handler, so we may not have seen the event of this
-            # deletion yet. Wait for it, because only the event may show whether the deletion orphans the children.
-            if obj.uid not in self._events.deletions:
-                return _LOADING
+        is_deleted = obj.deletion_timestamp is not None
+        # The cache is updated before the watch event reaches our handler, so we may not have seen the event of this
+        # deletion yet. Wait for it, because only the event may show whether the deletion orphans the children.
+        if is_deleted and is_finalizing and obj.uid not in self._events.deletions:
+            return _LOADING
         owner, children, session = self._begin(obj, record, attempt)
         try:
+            if is_deleted and not is_finalizing:
+                return None  # the object waits for the finalizers of other clients; we only release its kept children
             if is_paused(obj):
                 return report_pause(owner, children, session, self._events.deletions.get(obj.uid))
             if is_finalizing:

@@ -93,6 +93,17 @@ def test_an_annotated_child_is_released_while_the_deletion_of_its_owner_is_stuck
     assert not app.get(MAP).owner_references
 
 
+def test_an_annotated_child_is_released_while_only_a_foreign_finalizer_holds_its_owner(app: App) -> None:
+    app.edit(APP, {"metadata": {"finalizers": ["example.com/backup"]}})
+    app.client.resource(APP).delete(app.key)
+    app.edit(MAP, KEPT)
+    owner = app.get()
+    app.reconcile(fail, MAP)
+    assert not app.get(MAP).owner_references
+    assert app.get(MAP, "other").owner_references
+    assert app.get().resource_version == owner.resource_version
+
+
 def test_a_release_that_fails_stops_no_other_and_does_not_hide_the_error_of_the_function() -> None:
     app = App(client := FakeClient(definition()))
     app.apply([child(MAP, name) for name in "abc"])
