@@ -25,7 +25,8 @@ def is_obstacle(child: Object, error: Exception | None) -> bool:
     The result is True if a quota is used up. The result is also True if the error says that something is occupied, and
     names either `child` or one of the child's node ports, addresses or hosts.
     """
-    if not isinstance(error, ApiError) or error.retriable:
+    # The status code does not help: for an occupied healthCheckNodePort, the API server answers with a 500.
+    if not isinstance(error, ApiError):
         return False
     if is_quota_used_up(error):
         return True

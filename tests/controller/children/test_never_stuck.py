@@ -240,6 +240,19 @@ def test_a_renamed_service_displaces_only_the_service_that_has_its_node_port(con
     assert app.get(SERVICE, "old") is None
 
 
+@pytest.mark.kube
+def test_a_renamed_service_displaces_the_service_that_has_its_health_check_port(control_plane: Cluster) -> None:
+    control_plane.install_crds([definition()])
+    namespaces = control_plane.client.resource("v1", "Namespace")
+    app = App(control_plane.client, namespaces.create({"metadata": {"generateName": "test-"}}).name)
+    balancer = partial(service, type="LoadBalancer", externalTrafficPolicy="Local")
+    app.apply([balancer("old")])
+    port = app.get(SERVICE, "old")["spec"]["healthCheckNodePort"]
+    with pytest.raises(ApiError, match="already allocated"):
+        app.apply([balancer("new", healthCheckNodePort=port)])
+    assert app.get(SERVICE, "old") is None
+
+
 @pytest.mark.parametrize(
     "manifest",
     [child(MAP, bogus=1), workload(container={"env": [{"name": "A", "value": "1"}, {"name": "A", "value": "2"}]})],
