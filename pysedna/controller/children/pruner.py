@@ -74,7 +74,9 @@ class Pruner:
             return []
         obsolete, left = retention.prunable(owner, surplus, [child for child in stored if child.id in desired])
         unwritten = [outcome for outcome in desired.values() if outcome.error or outcome.waiting]
-        to_delete = retention.deletable_now(obsolete, unwritten, only_obstacles=only_obstacles)
+        # A desired child that is being deleted will be missing soon, so it cannot replace an old child's data.
+        is_leaving = any(each.stored is not None and each.stored.deletion_timestamp for each in desired.values())
+        to_delete = retention.deletable_now(obsolete, unwritten, only_obstacles=only_obstacles, keep_data=is_leaving)
         self.left = sorted(child.id for child in left)
         self._update_references(left, stored)
         return self._delete([child for child in to_delete if not self.is_orphaned(child)], stored, _NOT_DESIRED)

@@ -149,7 +149,9 @@ def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) 
     return [child for child in delete if not _is_namespace(child.id, occupied)], left
 
 
-def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, only_obstacles: bool) -> list[Stored]:
+def deletable_now(
+    obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, only_obstacles: bool, keep_data: bool = False
+) -> list[Stored]:
     """Return the obsolete children that can be deleted even though some desired children could not be written.
 
     An obsolete child is one that is no longer desired. Such a child is kept while a desired child that may be its
@@ -163,6 +165,7 @@ def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, o
     that holds data is therefore kept until all desired children exist, even if it blocks one of them.
 
     :param unwritten: the desired children that have an error, or that are waiting to be written
+    :param keep_data: keep the children that hold data, even if all desired children exist
     """
     missing = [each.id for each in unwritten if each.stored is None]
     kinds, keys = {child[:2] for child in missing}, {child.key for child in missing}
@@ -171,7 +174,7 @@ def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, o
     def can_go(child: Stored) -> bool:
         is_needed = child.id[:2] in kinds or child.id.key in keys or not used.isdisjoint(addresses(child.id))
         if _holds_data(child.id, child.owns) or deletes_claims(child.obj):
-            return not (only_obstacles or is_needed or missing)
+            return not (only_obstacles or is_needed or missing or keep_data)
         errors = [each.error for each in unwritten if each.id[:2] == child.id[:2]]
         return not (only_obstacles or is_needed) or any(is_obstacle(child.obj, error) for error in errors)
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from informers import ApiError, ForbiddenError, NotFoundError
-from pysedna.controller import TemporaryError
+from pysedna.controller import Owns, TemporaryError
 from pysedna.controller.children.plan import may_be_name_or_quota_clash
 from tests.controller.children.apps import (
     DAEMON_SET,
@@ -15,6 +15,7 @@ from tests.controller.children.apps import (
     JOB,
     MAP,
     POD,
+    SECRET,
     SERVICE,
     STATEFUL_SET,
     App,
@@ -270,6 +271,21 @@ def test_undoing_the_rejected_edit_of_a_manifest_with_a_mistake_ends_the_failure
         app.apply([child(MAP, bogus=1, data={"a": "2"})], strict=False)
     app.apply([first], strict=False)
     assert condition(app.get())["status"] == "True"
+
+
+def test_an_old_child_with_data_stays_until_a_deleted_desired_child_exists_again(app: App) -> None:
+    def apply(*children: Json) -> None:
+        app.reconcile(naming([*children]), MAP, Owns(SECRET, update=False, prune=True))
+
+    app.reconcile(naming([child(SECRET), child(SECRET, "old"), child(MAP)]), MAP, Owns(SECRET, update=False))
+    app.edit(SECRET, {"metadata": {"finalizers": ["example.com/hold"]}})
+    app.client.resource(SECRET).delete(app.key)
+    apply(child(SECRET))
+    assert app.get(SECRET, "old") is not None
+    assert app.get(MAP) is None  # a child without data is pruned, because it may be what delays the deletion
+    app.edit(SECRET, {"metadata": {"finalizers": None}})
+    apply(child(SECRET))
+    assert app.get(SECRET, "old") is None
 
 
 def test_a_stateful_set_with_negative_replicas_is_rejected(app: App) -> None:
