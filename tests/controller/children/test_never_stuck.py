@@ -293,6 +293,14 @@ def test_a_stateful_set_with_negative_replicas_is_rejected(app: App) -> None:
         app.apply([workload(STATEFUL_SET, replicas=-1)])
 
 
+@pytest.mark.parametrize("replicas", [2**32, -(2**32), 2.0**32])
+def test_replicas_that_the_server_would_truncate_to_zero_are_rejected(app: App, replicas: float) -> None:
+    app.apply([workload(STATEFUL_SET, replicas=2)])
+    with pytest.raises(ValueError, match=r"spec\.replicas.*2147483647.*4294967296"):
+        app.apply([workload(STATEFUL_SET, replicas=replicas)])
+    assert app.get(STATEFUL_SET)["spec"]["replicas"] == 2
+
+
 @pytest.mark.parametrize(("requested", "fits"), [("1500m", True), ("3", False)])
 def test_a_child_is_not_replaced_by_one_that_exceeds_the_whole_quota(requested: str, fits: bool) -> None:
     amounts = f"requested: cpu={requested},pods=1, used: cpu=1,pods=1, limited: cpu=2,pods=1"

@@ -67,6 +67,16 @@ def misfit(pod: Json, spec: Json) -> str:
     return f"the volume {min(added)} is new" if added else ""
 
 
+def check_replicas(spec: Json) -> None:
+    """Raise ValueError if the replicas of a StatefulSet do not fit into 32 bits.
+
+    In a server-side apply, the API server does not reject such a number, but drops its high bits. So 2**32 would scale
+    the StatefulSet to 0, which can delete its PersistentVolumeClaims.
+    """
+    if isinstance(replicas := spec.get("replicas"), int | float) and abs(replicas) >= 2**31:
+        raise ValueError(f"spec.replicas of a StatefulSet: expected a number from 0 to {2**31 - 1}, got {replicas}")
+
+
 def ordinals(spec: Json) -> range:
     """Return the ordinals of the pods that a StatefulSet with this spec should have."""
     start = int(spec.get("ordinals", {}).get("start", 0))
