@@ -293,11 +293,22 @@ def test_a_stateful_set_with_negative_replicas_is_rejected(app: App) -> None:
         app.apply([workload(STATEFUL_SET, replicas=-1)])
 
 
-@pytest.mark.parametrize("replicas", [2**32, -(2**32), 2.0**32])
-def test_replicas_that_the_server_would_truncate_to_zero_are_rejected(app: App, replicas: float) -> None:
+@pytest.mark.parametrize(
+    ("field", "spec"),
+    [
+        ("replicas", {"replicas": 2**32}),
+        ("replicas", {"replicas": -(2**32)}),
+        ("replicas", {"replicas": 2.0**32}),
+        ("ordinals.start", {"ordinals": {"start": 2**32}}),
+        ("updateStrategy.rollingUpdate.partition", {"updateStrategy": {"rollingUpdate": {"partition": 2**32}}}),
+    ],
+)
+def test_a_number_that_the_server_would_truncate_is_rejected_in_a_stateful_set(
+    app: App, field: str, spec: Json
+) -> None:
     app.apply([workload(STATEFUL_SET, replicas=2)])
-    with pytest.raises(ValueError, match=r"spec\.replicas.*2147483647.*4294967296"):
-        app.apply([workload(STATEFUL_SET, replicas=replicas)])
+    with pytest.raises(ValueError, match=rf"spec\.{field}.*2147483647.*4294967296"):
+        app.apply([workload(STATEFUL_SET, **spec)])
     assert app.get(STATEFUL_SET)["spec"]["replicas"] == 2
 
 

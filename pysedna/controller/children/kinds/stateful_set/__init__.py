@@ -90,7 +90,7 @@ class StatefulSetRules(KindRules):
     @staticmethod
     def normalize(manifest: Json) -> None:
         """See `KindRules`."""
-        pods.check_replicas(manifest.get("spec", {}))
+        pods.check_numbers(manifest.get("spec", {}))
         claims.normalize_sizes(manifest)
 
     def before_update(self, child: Desired, stored: Object) -> Desired:

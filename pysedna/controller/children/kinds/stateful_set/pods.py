@@ -67,14 +67,18 @@ def misfit(pod: Json, spec: Json) -> str:
     return f"the volume {min(added)} is new" if added else ""
 
 
-def check_replicas(spec: Json) -> None:
-    """Raise ValueError if the replicas of a StatefulSet do not fit into 32 bits.
+def check_numbers(fields: Json, path: str = "spec") -> None:
+    """Raise ValueError if a number in the spec of a StatefulSet does not fit into 32 bits.
 
-    In a server-side apply, the API server does not reject such a number, but drops its high bits. So 2**32 would scale
-    the StatefulSet to 0, which can delete its PersistentVolumeClaims.
+    In a server-side apply, the API server does not reject such a number, but drops its high bits. So 2**32 would become
+    0. In `replicas` or `ordinals.start`, that can delete PersistentVolumeClaims. The pod template is not checked,
+    because it has fields with 64 bits.
     """
-    if isinstance(replicas := spec.get("replicas"), int | float) and abs(replicas) >= 2**31:
-        raise ValueError(f"spec.replicas of a StatefulSet: expected a number from 0 to {2**31 - 1}, got {replicas}")
+    for name, value in fields.items():
+        if isinstance(value, dict) and name != "template":
+            check_numbers(value, f"{path}.{name}")
+        elif isinstance(value, int | float) and abs(value) >= 2**31:
+            raise ValueError(f"{path}.{name} of a StatefulSet: expected a number from 0 to {2**31 - 1}, got {value}")
 
 
 def ordinals(spec: Json) -> range:
