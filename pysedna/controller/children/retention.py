@@ -162,19 +162,19 @@ def deletable_now(
     so it is deleted first.
 
     We cannot know for certain which desired child replaces an obsolete child. To avoid losing data, an obsolete child
-    that holds data is therefore kept until all desired children exist, even if it blocks one of them.
+    that holds data is therefore kept until all desired children have been written, even if it blocks one of them.
 
     :param unwritten: the desired children that have an error, or that are waiting to be written
-    :param keep_data: keep the children that hold data, even if all desired children exist
+    :param keep_data: keep the children that hold data, even if `unwritten` is empty
     """
     missing = [each.id for each in unwritten if each.stored is None]
     kinds, keys = {child[:2] for child in missing}, {child.key for child in missing}
     used = {address for each in unwritten if each.stored is not None for address in references(each.stored.to_dict())}
 
     def can_go(child: Stored) -> bool:
-        is_needed = child.id[:2] in kinds or child.id.key in keys or not used.isdisjoint(addresses(child.id))
         if _holds_data(child.id, child.owns) or deletes_claims(child.obj):
-            return not (only_obstacles or is_needed or missing or keep_data)
+            return not (only_obstacles or unwritten or keep_data)
+        is_needed = child.id[:2] in kinds or child.id.key in keys or not used.isdisjoint(addresses(child.id))
         errors = [each.error for each in unwritten if each.id[:2] == child.id[:2]]
         return not (only_obstacles or is_needed) or any(is_obstacle(child.obj, error) for error in errors)
 

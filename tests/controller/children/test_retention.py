@@ -149,6 +149,8 @@ def test_an_old_child_goes_before_its_rejected_successor_only_if_it_is_in_the_wa
     assert retention.deletable_now([old], [rejected], only_obstacles=False) == ([old] if is_deleted else [])
 
 
-def test_a_child_with_data_stays_while_any_desired_child_is_missing() -> None:
+@pytest.mark.parametrize("exists", [False, True], ids=["missing", "about to be replaced"])
+def test_a_child_with_data_stays_until_every_desired_child_has_been_written(exists: bool) -> None:
     claim, other = child(CLAIM, "ns/data", prune=True), child(DEPLOYMENT, "ns/web")
-    assert retention.deletable_now([claim, NEAR], [Outcome(other.id, other.owns)], only_obstacles=False) == [NEAR]
+    unwritten = Outcome(other.id, other.owns, other.obj if exists else None, waiting="it has to wait")
+    assert retention.deletable_now([claim, NEAR], [unwritten], only_obstacles=False) == [NEAR]
