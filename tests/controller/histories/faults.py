@@ -37,6 +37,8 @@ class Network:
         """The uids of the objects that a replica has deleted."""
         self.created_late: dict[str, str] = {}
         """The uids of the objects that were created after a replica had given up the request, with its name."""
+        self.finalized_by: dict[str, str] = {}
+        """For the uid of each deleted App, the replica that last removed a finalizer from it."""
         self.changed_late: set[tuple[str, str]] = set()
         """The uid and version of each object that a write has changed after a replica had given up the request."""
         self.unanswered_far: set[str] = set()
@@ -114,6 +116,8 @@ class Network:
             answer = json.loads(response.body)
             subject = answer["details"] if answer["kind"] == "Status" else answer["metadata"]
             details = f"{subject['name']} ({subject['uid'][:8]}) version {subject.get('resourceVersion', '-')}"
+            if answer["kind"] == "App" and "deletionTimestamp" in subject and b'"finalizers"' in request.body:
+                self.finalized_by[subject["uid"]] = replica
             if request.command == "DELETE":
                 self.deleted.add(subject["uid"])
             elif is_late and response.code == HTTPStatus.CREATED:

@@ -102,9 +102,11 @@ class Judge:
         if self._was_taken_back_too_late(child):
             return True
         # Only the process that sent a creation knows that it may still land after the owner is gone.
-        creator = self.deployment.network.created_late.get(child.uid)
-        if any(replica.name == creator for replica in self.deployment.ended):
-            return True
+        network = self.deployment.network
+        if (creator := network.created_late.get(child.uid)) is not None:
+            has_ended = any(replica.name == creator for replica in self.deployment.ended)
+            if has_ended or network.finalized_by.get(owner, creator) != creator:
+                return True
         if child.uid not in self.kept and self._is_in_doubt(owner) and self._has_warned(child):
             self.kept.add(child.uid)
         return child.uid in self.kept
