@@ -14,7 +14,7 @@ import msgspec
 from informers import ConflictError, NotFoundError, Object
 from informers.kinds import POD
 from informers.objects.views import Json
-from pysedna.controller.children.tracking import PAUSED
+from pysedna.controller.children.tracking import HELD_FOR, PAUSED
 from pysedna.controller.diff.effects import Effect
 from pysedna.controller.diff.report import Preview
 from tests.controller.histories.world import condition
@@ -143,10 +143,14 @@ class User:
         """Delete a pod if Ready asks for that. The operator may ask only if the user has left the pod without owner."""
         message = condition(state.database, "Ready").get("message", "") if state.database else ""
         names = re.findall(r"the pod (\S+),.*delete the pod", message)
-        if "has to be replaced, but the partition" in message and state.stateful_set is not None:
+        if state.stateful_set is not None:
+            spec = state.stateful_set["spec"]
+            strays = [pod for pod in state.pods if not spec["selector"]["matchLabels"].items() <= pod.labels.items()]
             # Ready has room for one message, so this wait hides the advice about pods that the selector does not match.
-            selector = state.stateful_set["spec"]["selector"]["matchLabels"]
-            names = [pod.name for pod in state.pods if not selector.items() <= pod.labels.items()]
+            if "has to be replaced, but the partition" in message:
+                names = [pod.name for pod in strays]
+            # Ready never names a pod beyond the replicas. The guide asks the user to delete such a pod.
+            names += [pod.name for pod in strays if ordinal(pod) >= spec["replicas"] and HELD_FOR not in pod.labels]
         for pod in state.pods if self._has_removed_stateful_set else ():
             if pod.name in names and pod.controller is None and pod.uid not in self.consent.deleted_pods:
                 self._world.log("user", f"deletes the pod {pod.name}, which the StatefulSet cannot adopt")
