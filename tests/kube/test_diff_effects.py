@@ -113,12 +113,6 @@ CASES: dict[str, tuple[tuple[str, str], list[Json], Json | None, set[Effect]]] =
     ),
     "higher first ordinal": (STATEFUL_SET, [policy("whenScaled", "Delete")], {"ordinals": {"start": 1}}, {STOP, DATA}),
     "whenScaled after a scale-down": (STATEFUL_SET, [{}, {"replicas": 1}], policy("whenScaled", "Delete"), set()),
-    "a removed replica's claim is still owned": (
-        STATEFUL_SET,
-        [policy("whenDeleted", "Delete"), {"replicas": 1}, policy("whenDeleted", "Retain")],
-        None,
-        {STOP, DATA},
-    ),
     "end of a pause": (DEPLOYMENT, [{}, IMAGE | {"paused": True}], {"paused": False}, {RESTART}),
     "end of a pause without a pending revision": (DEPLOYMENT, [{}, {"paused": True}], {"paused": False}, set()),
 }
@@ -147,3 +141,17 @@ def test_pods_and_claims_are_deleted_exactly_if_the_preview_says_so(
         assert claims <= {
             each.uid for each in site.all(CLAIM) if not (each.owner_references or each.deletion_timestamp)
         }
+
+
+def test_the_preview_shows_that_a_claim_which_is_still_owned_is_deleted_despite_retain(plane: ControlPlane) -> None:
+    site = Workload(plane, STATEFUL_SET)
+    for each in (policy("whenDeleted", "Delete"), {"replicas": 1}):
+        site.edit(each)
+        site.roll_out()
+    # Another client changes the policy, and the operator's next reconcile already prunes the StatefulSet.
+    site.client.resource(STATEFUL_SET).patch(f"{site.namespace}/db", {"spec": policy("whenDeleted", "Retain")})
+    claims = site.uids(CLAIM)
+    site.edit(None)
+    assert DATA in {effect for each in preview(site.setup, site.client).changes for effect in each.effects}
+    site.roll_out()
+    site.wait_until(lambda: not claims <= site.uids(CLAIM))
