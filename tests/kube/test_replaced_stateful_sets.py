@@ -583,3 +583,29 @@ def test_a_claim_that_no_replica_uses_is_not_enlarged(plane: ControlPlane) -> No
     metadata = {"name": "data-a-2", "namespace": db.namespace, "annotations": {PAUSED: "true"}}
     claims.create(claim() | {"metadata": metadata})  # a resize of a paused claim would raise
     assert "has to be bound" in db.step(manifest(claim(size="2Gi")))["message"]
+
+
+@pytest.mark.parametrize("situation", ["scaled down", "gap in the ordinals", "replacement", "first pod is not ready"])
+def test_a_change_to_retain_also_saves_the_claims_that_the_controller_skips(
+    plane: ControlPlane, situation: str
+) -> None:
+    def apply(when_deleted: str, **spec: Any) -> None:
+        policy = {"whenDeleted": when_deleted, "whenScaled": "Retain"}
+        db.step(database(replicas=replicas, persistentVolumeClaimRetentionPolicy=policy, **spec))
+        eventually(lambda: (stored := db.get(STATEFUL_SET))["status"].get("observedGeneration") == stored.generation)
+
+    db, replicas = Database(plane), 2
+    apply("Delete")
+    if situation == "first pod is not ready":
+        unready = {"conditions": [{"type": "Ready", "status": "False"}]}
+        db.client.resource(POD).patch(f"{db.namespace}/a-0", {"status": unready}, subresource="status")
+        eventually(lambda: db.get(STATEFUL_SET)["status"].get("readyReplicas") == 1)
+    else:
+        replicas = 0
+        apply("Delete")
+        eventually(lambda: not db.all(POD))
+    if situation == "gap in the ordinals":
+        db.client.resource(CLAIM).delete(f"{db.namespace}/data-a-0")
+        eventually(lambda: db.get(CLAIM, "data-a-0") is None)
+    apply("Retain", **{"serviceName": "other"} if situation == "replacement" else {})
+    assert {each.owner_references for each in db.all(CLAIM)} == {()}

@@ -9,6 +9,8 @@
 3. A new StatefulSet may find ownerless pods to adopt, for example after a restore. We create the StatefulSet with
    enough replicas for all of these pods. Otherwise its controller would delete the surplus pods, and with
    ``whenScaled: Delete`` their claims too.
+4. If a StatefulSet has ``whenDeleted: Retain``, we remove its owner reference from its claims. After a change from
+   Delete to Retain, the StatefulSet controller leaves that reference on some claims.
 
 The other modules of this package plan the requests, and this module sends them. All state is in the cluster, and each
 step can be repeated after a crash.
@@ -81,7 +83,7 @@ class StatefulSetRules(KindRules):
         """See `KindRules`."""
         requests = [OtherRequests(POD, ["list"]), OtherRequests(kind_of(owns.kind), ["patch"], "status")]
         if owns.update:
-            requests.append(OtherRequests(CLAIM, ["get", "patch"]))
+            requests.append(OtherRequests(CLAIM, ["get", "list", "patch"]))
         if owns.replace:
             requests.append(OtherRequests(POD, ["get", "patch", "delete"]))
             requests.append(OtherRequests(REVISION, ["get", "create", "delete"]))
@@ -234,9 +236,10 @@ class StatefulSetRules(KindRules):
         selector = LabelSelector.from_dict(stored.to_dict()["spec"]["selector"])
         obstacle = succession.obstacle(child, stored, new_spec, self._pods(stored.key, selector))
         if not obstacle and (write := succession.retain_claims(self._owner.engine.name, stored)):
-            self._client.send(child.kind, child.id, write)
+            stored = self._client.send(child.kind, child.id, write) or stored
             obstacle = succession.NOT_OBSERVED
         if obstacle:
+            self._enforce_retain(child, stored)
             # An earlier attempt to replace the StatefulSet may have added our label and an owner reference to the pods.
             # Remove both, because it may take a long time until the replacement is safe.
             self._release_pods(stored)
@@ -255,12 +258,12 @@ class StatefulSetRules(KindRules):
 
         The StatefulSet controller also removes these references, but it might not have processed every claim yet.
         """
-        spec = stored.to_dict()["spec"]
+        spec, cause = stored.to_dict()["spec"], "its StatefulSet is about to be replaced"
         for name in claims.templates(spec):
             for ordinal, claim in self._claims_of_template(stored, name):
                 if claim is not None:
                     pod = f"{stored.name}-{ordinal}" if ordinal in pods.ordinals(spec) else None
-                    self._client.change(claim, partial(claims.release, stored, pod))
+                    self._client.change(claim, partial(claims.release, stored, pod, cause))
 
     def _forget_predecessor(self, stored: Object) -> None:
         """Delete the ControllerRevision in which a replacement has saved the old and the new StatefulSet.
@@ -287,8 +290,9 @@ class StatefulSetRules(KindRules):
         return has_work and self._memory.followed_up.get(child.id) != _state(child, stored)
 
     def follow_up(self, child: Desired, stored: Object) -> str:
-        """Finish a replacement, and resize the claims. Return what `stored` still waits for."""
+        """Retain the claims, finish a replacement, and resize the claims. Return what `stored` still waits for."""
         self._memory.followed_up.pop(child.id, None)
+        self._enforce_retain(child, stored)
         self._correct_status(stored)
         waiting = self._finish_replacement(child, stored) if child.owns.replace else ""
         is_done, resizing = self._resize_claims(child, stored) if child.owns.update else (True, "")
@@ -300,6 +304,18 @@ class StatefulSetRules(KindRules):
             self._memory.followed_up[child.id] = _state(child, stored)
             self._memory.waiting_since.pop(child.id, None)
         return waiting or resizing
+
+    def _enforce_retain(self, child: Desired, stored: Object) -> None:
+        """Remove the references to `stored` from all claims, if the user has changed its policy to Retain.
+
+        After that change, the StatefulSet controller updates only the claims of existing pods. With ``OrderedReady``,
+        it also stops at the first pod that is not ready. The garbage collector would delete all other claims together
+        with the StatefulSet. We list the claims, because neither their ordinals nor their labels are predictable.
+        """
+        if child.owns.update and succession.may_have_switched_to_retain(child, stored):
+            release = partial(claims.release, stored, None, "its StatefulSet has whenDeleted: Retain")
+            for claim in self._client.resource(CLAIM).iterate(namespace=stored.namespace, metadata_only=True):
+                self._client.change(claim, release)
 
     def _finish_replacement(self, child: Desired, stored: Object) -> str:
         """Clean up after a completed or cancelled replacement.
@@ -469,4 +485,8 @@ def _state(child: Desired, stored: Object) -> str:
     # StatefulSet's status. To notice such status changes, include the StatefulSet's resourceVersion in the result
     # whenever a stored claim template is smaller than desired.
     is_outdated = claims.with_stored_sizes(child, stored) is not child
-    return f"{stored.uid} {stored.generation} {child.digest} {stored.resource_version if is_outdated else ''}"
+    version = stored.resource_version if is_outdated else ""
+    # Until the StatefulSet controller has seen the latest spec, it may still add owner references to the claims
+    # according to the previous retention policy. So check the claims again afterwards.
+    is_observed = stored.get("status", {}).get("observedGeneration") == stored.generation
+    return f"{stored.uid} {stored.generation} {is_observed} {child.digest} {version}"

@@ -131,7 +131,7 @@ def pending_resize(claim: Object, template: JsonView) -> str:
     return waiting
 
 
-def release(stateful_set: Object, pod_name: str | None, claim: Object) -> Write | None:
+def release(stateful_set: Object, pod_name: str | None, cause: str, claim: Object) -> Write | None:
     """Return the write that keeps `claim` from being deleted with `stateful_set` or with the pod `pod_name`."""
     references = claim.to_dict()["metadata"].get("ownerReferences") or []
     kept = [
@@ -142,7 +142,7 @@ def release(stateful_set: Object, pod_name: str | None, claim: Object) -> Write 
     if kept == references:
         return None
     body = {"metadata": {"ownerReferences": kept, **preconditions(claim)}}
-    return Write("patch", body, "released", "its StatefulSet is about to be replaced")
+    return Write("patch", body, "released", cause)
 
 
 def storage(claim: JsonView) -> str:

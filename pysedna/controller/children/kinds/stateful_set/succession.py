@@ -146,6 +146,17 @@ def restore_policy(child: Desired, stored: Object) -> Write | None:
     return Write("patch", body, "restored", "it no longer has to be replaced", manager=_MANAGER)
 
 
+def may_have_switched_to_retain(child: Desired, stored: Object) -> bool:
+    """Return whether `stored` has ``whenDeleted: Retain`` now, but may have had Delete earlier.
+
+    Return False if `retain_claims` or `retaining_claims` has only suspended the policy Delete.
+    """
+    spec = stored.to_dict()["spec"]
+    policies = [each.get(_POLICY, {}).get("whenDeleted") for each in (spec, child.manifest.get("spec", {}))]
+    is_retained = "Delete" not in policies and tracking.WHEN_DELETED not in stored.annotations
+    return is_retained and stored.generation > 1 and bool(spec.get("volumeClaimTemplates"))
+
+
 def revision_key(stateful_set: ObjectKey) -> ObjectKey:
     """Return the key of the ControllerRevision in which a StatefulSet is saved while it is replaced."""
     return ObjectKey(stateful_set.namespace, f"{stateful_set.name}.predecessor")
