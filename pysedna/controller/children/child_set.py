@@ -156,7 +156,7 @@ class ChildSet:
         and then deletes the owner. If the child still had its reference, the garbage collector would delete the child.
 
         A failed request is only logged, so that it neither stops the other requests nor hides the reconcile's error.
-        For the same reasons, a namespace that cannot be read is skipped.
+        If we cannot read a namespace, we skip that namespace and release the children in the other namespaces.
         """
 
         def is_kept(child: Stored) -> bool:

@@ -25,7 +25,8 @@ def is_obstacle(child: Object, error: Exception | None) -> bool:
     The result is True if a quota is used up. The result is also True if the error says that something is occupied, and
     names either `child` or one of the child's node ports, addresses or hosts.
     """
-    # The status code does not help: for an occupied healthCheckNodePort, the API server answers with a 500.
+    # The API server reports an occupied healthCheckNodePort with the status code 500. So we also read the message of an
+    # error that looks temporary.
     if not isinstance(error, ApiError):
         return False
     if is_quota_used_up(error):

@@ -101,8 +101,9 @@ class OwnedKinds:
         return any(not status.synced and not status.last_error for status in statuses)
 
     def stored(self, owner: Owner, kind: tuple[str, str] | None = None, *, may_miss: bool = False) -> list[Stored]:
-        """Return the cached objects that may be children of `owner`, of one kind or of all.
+        """Return the cached objects that may be children of `owner`.
 
+        :param kind: return only objects of this kind; None for all kinds in `owns`
         :param may_miss: skip the namespaces whose cache has not synced, even if `owner` is being deleted
         """
         found: dict[str, Stored] = {}  # by uid: a kind may be cached in two API versions

@@ -74,7 +74,8 @@ class Pruner:
             return []
         obsolete, left = retention.prunable(owner, surplus, [child for child in stored if child.id in desired])
         unwritten = [outcome for outcome in desired.values() if outcome.error or outcome.waiting]
-        # A desired child that is being deleted will be missing soon, so it cannot replace an old child's data.
+        # A desired child may be the replacement for an old child that holds data. If the desired child is being
+        # deleted, keep the old child, or else both children would be lost.
         is_leaving = any(each.stored is not None and each.stored.deletion_timestamp for each in desired.values())
         to_delete = retention.deletable_now(obsolete, unwritten, only_obstacles=only_obstacles, keep_data=is_leaving)
         self.left = sorted(child.id for child in left)

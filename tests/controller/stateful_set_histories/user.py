@@ -140,7 +140,10 @@ class User:
         self._databases.delete(self._world.key)
 
     def follow_advice(self, state: State) -> None:
-        """Delete a pod if Ready asks for that. The operator may ask only if the user has left the pod without owner."""
+        """Delete the ownerless pods that Ready or the guide tells a user to delete.
+
+        The user does this only after orphaning or restoring the StatefulSet. The operator must handle all other pods.
+        """
         message = condition(state.database, "Ready").get("message", "") if state.database else ""
         names = re.findall(r"the pod (\S+),.*delete the pod", message)
         if state.stateful_set is not None:

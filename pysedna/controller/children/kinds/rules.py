@@ -66,7 +66,7 @@ class KindRules:
 
     @staticmethod
     def normalize(manifest: Json) -> None:
-        """Change a manifest in place, before its digest is computed. Raise ValueError if it must not be written."""
+        """Change a manifest in place, before its digest is computed. Raise ValueError if the manifest is invalid."""
 
     def before_stage(self, stored: Sequence[tuple[Desired, Object]]) -> None:
         """Inspect the existing children of this kind in a stage, before any child of the stage is written."""

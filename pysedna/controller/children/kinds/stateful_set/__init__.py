@@ -290,7 +290,10 @@ class StatefulSetRules(KindRules):
         return has_work and self._memory.followed_up.get(child.id) != _state(child, stored)
 
     def follow_up(self, child: Desired, stored: Object) -> str:
-        """Retain the claims, finish a replacement, and resize the claims. Return what `stored` still waits for."""
+        """Enforce ``whenDeleted: Retain``, finish a replacement, and resize the claims.
+
+        Return a description of what the StatefulSet still waits for, or "".
+        """
         self._memory.followed_up.pop(child.id, None)
         self._enforce_retain(child, stored)
         self._correct_status(stored)
@@ -306,11 +309,14 @@ class StatefulSetRules(KindRules):
         return waiting or resizing
 
     def _enforce_retain(self, child: Desired, stored: Object) -> None:
-        """Remove the references to `stored` from all claims, if the user has changed its policy to Retain.
+        """If the StatefulSet `stored` has ``whenDeleted: Retain``, remove its owner reference from each claim.
 
-        After that change, the StatefulSet controller updates only the claims of existing pods. With ``OrderedReady``,
-        it also stops at the first pod that is not ready. The garbage collector would delete all other claims together
-        with the StatefulSet. We list the claims, because neither their ordinals nor their labels are predictable.
+        When a user changes the policy from Delete to Retain, the StatefulSet controller removes that reference only
+        from the claims of existing pods. With ``OrderedReady``, the controller also stops at the first pod that is not
+        ready. The garbage collector would delete all other claims together with the StatefulSet.
+
+        We list all claims of the namespace, because the ordinals of the claims can have gaps, and the labels of a claim
+        can come from an earlier selector.
         """
         if child.owns.update and succession.may_have_switched_to_retain(child, stored):
             release = partial(claims.release, stored, None, "its StatefulSet has whenDeleted: Retain")

@@ -70,9 +70,9 @@ def misfit(pod: Json, spec: Json) -> str:
 def check_numbers(fields: Json, path: str = "spec") -> None:
     """Raise ValueError if a number in the spec of a StatefulSet does not fit into 32 bits.
 
-    In a server-side apply, the API server does not reject such a number, but drops its high bits. So 2**32 would become
-    0. In `replicas` or `ordinals.start`, that can delete PersistentVolumeClaims. The pod template is not checked,
-    because it has fields with 64 bits.
+    In a server-side apply, the API server does not reject such a number, but drops its high bits. For example, 2**32
+    becomes 0. If that happens to `replicas` or `ordinals.start`, Kubernetes may delete PersistentVolumeClaims. The pod
+    template is not checked, because some of its fields have 64 bits.
     """
     for name, value in fields.items():
         if isinstance(value, dict) and name != "template":

@@ -149,7 +149,8 @@ def restore_policy(child: Desired, stored: Object) -> Write | None:
 def may_have_switched_to_retain(child: Desired, stored: Object) -> bool:
     """Return whether `stored` has ``whenDeleted: Retain`` now, but may have had Delete earlier.
 
-    Return False if `retain_claims` or `retaining_claims` has only suspended the policy Delete.
+    While we create or replace a StatefulSet, we temporarily change the policy Delete to Retain. In that case, return
+    False, because the user still wants the claims to be deleted.
     """
     spec = stored.to_dict()["spec"]
     policies = [each.get(_POLICY, {}).get("whenDeleted") for each in (spec, child.manifest.get("spec", {}))]
