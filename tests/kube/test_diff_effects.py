@@ -7,7 +7,7 @@ import pytest
 
 from informers import NotFoundError, Object
 from pysedna import Context, Manager
-from pysedna.controller import CacheOptions
+from pysedna.controller import CacheOptions, Owns
 from pysedna.controller.diff.effects import HARMLESS, Effect
 from pysedna.testing import ControlPlane, reconcile_once
 from tests.controller.diff.previewing import DEPLOYMENT, OWNER, STATEFUL_SET, Json, child, preview, workload
@@ -42,7 +42,7 @@ class Workload:
     """An owner with one workload, in a namespace of its own. Without a spec, the workload is not desired."""
 
     def __init__(self, plane: ControlPlane, kind: tuple[str, str]) -> None:
-        self.client, self.kind = plane.client, kind
+        self.client, self.kind, self.owns = plane.client, kind, Owns(kind)
         self.namespace = self.client.resource("v1", "Namespace").create({"metadata": {"generateName": "test-"}}).name
         self.client.resource(OWNER).create(child(OWNER, "site", self.namespace))
         self.spec = workload("db", "db:1") | {"replicas": 2}
@@ -57,7 +57,7 @@ class Workload:
             context.apply_children([child(self.kind, "db", spec=self.spec)] if self.spec else [])
 
         only_ours = CacheOptions(namespaces=[self.namespace], fields="metadata.name=site")
-        manager.reconciler(OWNER, reconcile, owns=[self.kind], cache=only_ours)
+        manager.reconciler(OWNER, reconcile, owns=[self.owns], cache=only_ours)
 
     def all(self, kind: tuple[str, str]) -> list[Object]:
         return [*self.client.resource(kind).iterate(namespace=self.namespace)]
@@ -152,6 +152,7 @@ def test_the_preview_shows_that_a_claim_which_is_still_owned_is_deleted_despite_
     site.client.resource(STATEFUL_SET).patch(f"{site.namespace}/db", {"spec": policy("whenDeleted", "Retain")})
     claims = site.uids(CLAIM)
     site.edit(None)
+    site.owns = Owns(STATEFUL_SET, update=False)  # without updates, the operator has no permission to edit claims
     assert DATA in {effect for each in preview(site.setup, site.client).changes for effect in each.effects}
     site.roll_out()
     site.wait_until(lambda: not claims <= site.uids(CLAIM))
