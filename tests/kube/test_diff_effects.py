@@ -156,3 +156,21 @@ def test_the_preview_shows_that_a_claim_which_is_still_owned_is_deleted_despite_
     assert DATA in {effect for each in preview(site.setup, site.client).changes for effect in each.effects}
     site.roll_out()
     site.wait_until(lambda: not claims <= site.uids(CLAIM))
+
+
+@pytest.mark.parametrize("metadata_only", [False, True])
+def test_pruning_keeps_a_claim_that_is_still_owned_despite_retain(plane: ControlPlane, metadata_only: bool) -> None:
+    site = Workload(plane, STATEFUL_SET)
+    for each in (policy("whenDeleted", "Delete"), {"replicas": 1}):
+        site.edit(each)
+        site.roll_out()
+    site.client.resource(STATEFUL_SET).patch(f"{site.namespace}/db", {"spec": policy("whenDeleted", "Retain")})
+    site.wait_until(site.has_converged)
+    claims = site.uids(CLAIM)
+    site.edit(None)
+    site.owns = Owns(STATEFUL_SET, metadata_only=metadata_only)
+    result = preview(site.setup, site.client)
+    assert not result.error
+    assert {effect for each in result.changes for effect in each.effects} == {STOP, Effect.KEEP_CLAIMS}
+    site.roll_out()
+    assert claims == {each.uid for each in site.all(CLAIM) if not (each.owner_references or each.deletion_timestamp)}

@@ -10,6 +10,7 @@ from informers import Json, Object
 from pysedna.controller.children import fields, plan, propagation, retention, tracking
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.failures import WriteFailures
+from pysedna.controller.children.kinds import rules_for
 from pysedna.controller.children.order import CRD, defined_kind
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
@@ -245,7 +246,7 @@ class Pruner:
         return failed
 
     def _deletion(self, child: Stored, cause: str, current: Object) -> Write | None:
-        """Return the write that deletes `current`, the latest state of `child`.
+        """Prepare the deletion of `current`, the latest state of `child`, and return the write that deletes it.
 
         Return None if the child must no longer be deleted: it has meanwhile been paused, orphaned, given to another
         owner, or annotated so that we keep it.
@@ -262,4 +263,5 @@ class Pruner:
             # `--cascade=orphan` and our cache does not show that yet. An orphan must be kept, so read the live owner.
             if (live := self._owner.read_live()) is None or live.deletion_timestamp is not None:
                 raise Cancelled("the object has been deleted")
+        rules_for(*child.id[:2])(self._client).before_pruning(current, child.owns)
         return plan.deletion(current, cause)

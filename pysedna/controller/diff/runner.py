@@ -198,7 +198,7 @@ class Runner:
             if not _is_shown(child, entry):
                 continue
             try:
-                dependents = read_dependents(self._manager.client, child, entry)
+                dependents = read_dependents(self._manager.client, child, recording)
             except (InformersError, ValueError) as failure:  # ValueError: a new child's selector might be invalid
                 dependents, error = NO_DEPENDENTS, error or f"cannot read the pods or claims of {child}: {failure}"
             if change := change_of(child, entry, redact, dependents):

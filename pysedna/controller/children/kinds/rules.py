@@ -110,6 +110,13 @@ class KindRules:
         """
         return child.read
 
+    def before_pruning(self, stored: Object, owns: Owns) -> None:
+        """Prepare for the deletion of `stored`, which will not be replaced. If this method raises, `stored` stays.
+
+        This method is also called for a child that our finalizer deletes. If ``owns.is_partial`` is true, `stored` may
+        lack fields.
+        """
+
     # State that a kind keeps in an annotation of the owner
 
     def after_apply(self, outcomes: Collection[Outcome], *, is_complete: bool) -> None:

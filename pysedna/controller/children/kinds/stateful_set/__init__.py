@@ -9,8 +9,9 @@
 3. A new StatefulSet may find ownerless pods to adopt, for example after a restore. We create the StatefulSet with
    enough replicas for all of these pods. Otherwise its controller would delete the surplus pods, and with
    ``whenScaled: Delete`` their claims too.
-4. If a StatefulSet has ``whenDeleted: Retain``, we remove its owner reference from its claims. After a change from
-   Delete to Retain, the StatefulSet controller leaves that reference on some claims.
+4. If a StatefulSet has ``whenDeleted: Retain``, we remove its owner reference from its claims. We do so after a write
+   and before we delete the StatefulSet. After a change from Delete to Retain, the StatefulSet controller leaves that
+   reference on some claims.
 
 The other modules of this package plan the requests, and this module sends them. All state is in the cluster, and each
 step can be repeated after a crash.
@@ -309,6 +310,11 @@ class StatefulSetRules(KindRules):
         return waiting or resizing
 
     def _enforce_retain(self, child: Desired, stored: Object) -> None:
+        """Release the claims, unless the kind has ``update=False`` or the manifest has ``whenDeleted: Delete``."""
+        if child.owns.update and not succession.deletes_claims(child.manifest.get("spec", {})):
+            self._release_retained_claims(stored)
+
+    def _release_retained_claims(self, stored: Object) -> None:
         """If the StatefulSet `stored` has ``whenDeleted: Retain``, remove its owner reference from each claim.
 
         When a user changes the policy from Delete to Retain, the StatefulSet controller removes that reference only
@@ -318,7 +324,7 @@ class StatefulSetRules(KindRules):
         We list all claims of the namespace, because the ordinals of the claims can have gaps, and the labels of a claim
         can come from an earlier selector.
         """
-        if child.owns.update and succession.may_have_switched_to_retain(child, stored):
+        if succession.may_have_switched_to_retain(stored):
             release = partial(claims.release, stored, None, "its StatefulSet has whenDeleted: Retain")
             for claim in self._client.resource(CLAIM).iterate(namespace=stored.namespace, metadata_only=True):
                 self._client.change(claim, release)
@@ -399,6 +405,16 @@ class StatefulSetRules(KindRules):
             raise TemporaryError(
                 f"{CLAIM.kind} {claim.key} cannot grow to {claims.storage(template)}: {error}"
             ) from error
+
+    # Pruning
+
+    def before_pruning(self, stored: Object, owns: Owns) -> None:
+        """Enforce ``whenDeleted: Retain``, because the policy may have changed since we last applied `stored`."""
+        if not owns.update:
+            return  # we have no permission to edit claims
+        complete = get_live(self._client.resource(STATEFUL_SET), stored.key) if owns.is_partial else stored
+        if complete is not None and complete.uid == stored.uid:
+            self._release_retained_claims(complete)
 
     # Cleaning up interrupted replacements, in which the new StatefulSet will never be created
 

@@ -36,6 +36,7 @@ from typing import NamedTuple
 import msgspec
 
 from informers import GroupVersionKind, Json, Object, ObjectKey
+from informers.objects import JsonView
 from pysedna.controller.children import changes, fields, plan, tracking
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.kinds.stateful_set.pods import replacement
@@ -131,7 +132,7 @@ def retain_claims(manager: str, stored: Object) -> Write | None:
     The policy Delete has to be restored later. If it comes from our manifest (its field manager is `manager`), the next
     apply restores it. If another client has set it, the returned write saves it in an annotation of the StatefulSet.
     """
-    if stored["spec"].get(_POLICY, {}).get("whenDeleted") != "Delete":
+    if not deletes_claims(stored["spec"]):
         return None
     is_ours = fields.is_set_by(stored.to_dict(), ("f:spec", f"f:{_POLICY}", "f:whenDeleted"), manager)
     body = _policy_patch(stored, "Retain", suspended=None if is_ours else "Delete")
@@ -146,16 +147,20 @@ def restore_policy(child: Desired, stored: Object) -> Write | None:
     return Write("patch", body, "restored", "it no longer has to be replaced", manager=_MANAGER)
 
 
-def may_have_switched_to_retain(child: Desired, stored: Object) -> bool:
+def may_have_switched_to_retain(stored: Object) -> bool:
     """Return whether `stored` has ``whenDeleted: Retain`` now, but may have had Delete earlier.
 
     While we create or replace a StatefulSet, we temporarily change the policy Delete to Retain. In that case, return
     False, because the user still wants the claims to be deleted.
     """
     spec = stored.to_dict()["spec"]
-    policies = [each.get(_POLICY, {}).get("whenDeleted") for each in (spec, child.manifest.get("spec", {}))]
-    is_retained = "Delete" not in policies and tracking.WHEN_DELETED not in stored.annotations
+    is_retained = not deletes_claims(spec) and tracking.WHEN_DELETED not in stored.annotations
     return is_retained and stored.generation > 1 and bool(spec.get("volumeClaimTemplates"))
+
+
+def deletes_claims(spec: JsonView) -> bool:
+    """Return whether the spec of a StatefulSet has ``whenDeleted: Delete``."""
+    return bool(spec.get(_POLICY, {}).get("whenDeleted") == "Delete")
 
 
 def revision_key(stateful_set: ObjectKey) -> ObjectKey:
