@@ -11,7 +11,7 @@ from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
 from pysedna.controller.children.kinds.stateful_set.pods import misfit
 from pysedna.controller.children.tracking import ChildId
 from pysedna.testing import FakeClient
-from tests.controller.children.apps import MAP, STATEFUL_SET, App, Json, child, definition, job, workload
+from tests.controller.children.apps import MAP, STATEFUL_SET, App, Json, child, definition, job, naming, workload
 
 
 def claim(name: str = "data", size: str = "1Gi") -> Json:
@@ -66,3 +66,31 @@ def test_a_pod_does_not_fit_if_its_volume_of_the_same_name_is_no_claim() -> None
     metadata = {"name": "a-0", "labels": {"app": "a"}}
     pod = {"metadata": metadata, "spec": {"volumes": [{"name": "data", "emptyDir": {}}]}}
     assert misfit(pod, database()["spec"]) == "the volume data is new"
+
+
+@pytest.mark.parametrize(
+    ("when_deleted", "observed", "waits"),
+    [
+        pytest.param("Retain", 1, True, id="the controller may still act on Delete"),
+        pytest.param("Retain", 2, False, id="the controller has seen Retain"),
+        pytest.param("Retain", None, False, id="there is no controller"),
+        pytest.param("Delete", 1, False, id="the claims are meant to be deleted"),
+    ],
+)
+def test_a_stateful_set_is_pruned_only_after_its_controller_has_seen_retain(
+    when_deleted: str, observed: int | None, waits: bool
+) -> None:
+    def prune() -> None:
+        app.reconcile(naming([]), STATEFUL_SET)
+
+    app = App(FakeClient(definition()))
+    for replicas, policy in enumerate(["Delete", when_deleted], start=1):
+        app.apply([database(replicas=replicas, persistentVolumeClaimRetentionPolicy={"whenDeleted": policy})])
+    app.edit(STATEFUL_SET, {"status": {"observedGeneration": observed}}, subresource="status")
+    if waits:
+        with pytest.raises(TemporaryError, match="has not seen its latest spec"):
+            prune()
+        assert app.get(STATEFUL_SET) is not None
+        app.edit(STATEFUL_SET, {"status": {"observedGeneration": 2}}, subresource="status")
+    prune()
+    assert app.get(STATEFUL_SET) is None

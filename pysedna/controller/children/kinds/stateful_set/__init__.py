@@ -310,12 +310,13 @@ class StatefulSetRules(KindRules):
         return waiting or resizing
 
     def _enforce_retain(self, child: Desired, stored: Object) -> None:
-        """Release the claims, unless the kind has ``update=False`` or the manifest has ``whenDeleted: Delete``."""
-        if child.owns.update and not succession.deletes_claims(child.manifest.get("spec", {})):
-            self._release_retained_claims(stored)
+        """Release the claims if `stored` has ``whenDeleted: Retain``, and the manifest does not ask for Delete."""
+        is_retained = not succession.deletes_claims(child.manifest.get("spec", {}))
+        if child.owns.update and is_retained and succession.may_have_switched_to_retain(stored):
+            self._release_claims(stored)
 
-    def _release_retained_claims(self, stored: Object) -> None:
-        """If the StatefulSet `stored` has ``whenDeleted: Retain``, remove its owner reference from each claim.
+    def _release_claims(self, stored: Object) -> None:
+        """Remove the owner reference to `stored`, a StatefulSet with ``whenDeleted: Retain``, from each claim.
 
         When a user changes the policy from Delete to Retain, the StatefulSet controller removes that reference only
         from the claims of existing pods. With ``OrderedReady``, the controller also stops at the first pod that is not
@@ -324,10 +325,9 @@ class StatefulSetRules(KindRules):
         We list all claims of the namespace, because the ordinals of the claims can have gaps, and the labels of a claim
         can come from an earlier selector.
         """
-        if succession.may_have_switched_to_retain(stored):
-            release = partial(claims.release, stored, None, "its StatefulSet has whenDeleted: Retain")
-            for claim in self._client.resource(CLAIM).iterate(namespace=stored.namespace, metadata_only=True):
-                self._client.change(claim, release)
+        release = partial(claims.release, stored, None, "its StatefulSet has whenDeleted: Retain")
+        for claim in self._client.resource(CLAIM).iterate(namespace=stored.namespace, metadata_only=True):
+            self._client.change(claim, release)
 
     def _finish_replacement(self, child: Desired, stored: Object) -> str:
         """Clean up after a completed or cancelled replacement.
@@ -409,12 +409,20 @@ class StatefulSetRules(KindRules):
     # Pruning
 
     def before_pruning(self, stored: Object, owns: Owns) -> None:
-        """Enforce ``whenDeleted: Retain``, because the policy may have changed since we last applied `stored`."""
+        """Enforce ``whenDeleted: Retain``, because the policy may have changed since we last applied `stored`.
+
+        :raises TemporaryError: the StatefulSet controller has not processed the latest spec yet. It might still process
+            an earlier spec with the policy Delete, and add the owner references to the claims again
+        """
         if not owns.update:
             return  # we have no permission to edit claims
         complete = get_live(self._client.resource(STATEFUL_SET), stored.key) if owns.is_partial else stored
-        if complete is not None and complete.uid == stored.uid:
-            self._release_retained_claims(complete)
+        if complete is None or complete.uid != stored.uid or not succession.may_have_switched_to_retain(complete):
+            return
+        # Do not wait if observedGeneration is missing, because the cluster may have no StatefulSet controller at all.
+        if not self._dry_run and 0 < complete.get("status", {}).get("observedGeneration", 0) < complete.generation:
+            raise TemporaryError(f"{ChildId.of(stored)} cannot be deleted yet, because {succession.NOT_OBSERVED}")
+        self._release_claims(complete)
 
     # Cleaning up interrupted replacements, in which the new StatefulSet will never be created
 
