@@ -9,9 +9,9 @@
 3. A new StatefulSet may find ownerless pods to adopt, for example after a restore. We create the StatefulSet with
    enough replicas for all of these pods. Otherwise its controller would delete the surplus pods, and with
    ``whenScaled: Delete`` their claims too.
-4. If a StatefulSet has ``whenDeleted: Retain``, we remove its owner reference from its claims. We do so after a write
-   and before we delete the StatefulSet. After a change from Delete to Retain, the StatefulSet controller leaves that
-   reference on some claims.
+4. After a change from ``whenDeleted: Delete`` to Retain, the StatefulSet controller leaves the StatefulSet's owner
+   reference on some claims. So if a StatefulSet has Retain, we remove that reference from its claims. We check the
+   claims each time that the StatefulSet has changed, and again before we delete the StatefulSet.
 
 The other modules of this package plan the requests, and this module sends them. All state is in the cluster, and each
 step can be repeated after a crash.

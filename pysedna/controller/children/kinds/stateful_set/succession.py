@@ -150,8 +150,8 @@ def restore_policy(child: Desired, stored: Object) -> Write | None:
 def may_have_switched_to_retain(stored: Object) -> bool:
     """Return whether `stored` has ``whenDeleted: Retain`` now, but may have had Delete earlier.
 
-    While we create or replace a StatefulSet, we temporarily change the policy Delete to Retain. In that case, return
-    False, because the user still wants the claims to be deleted.
+    While we create or replace a StatefulSet, we temporarily change the policy Delete to Retain. If an annotation of
+    `stored` records such a temporary change, return False, because the user still wants the claims to be deleted.
     """
     spec = stored.to_dict()["spec"]
     is_retained = not deletes_claims(spec) and tracking.WHEN_DELETED not in stored.annotations
