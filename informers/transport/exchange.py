@@ -32,8 +32,12 @@ class Exchange:
         """
         self.connected = False
         """Whether the connection is established, including TLS."""
+        self.is_reused = False
+        """Whether the connection has carried an earlier request."""
         self.sent = False
         """Whether a part of the request may have been sent."""
+        self.has_first_byte = False
+        """Whether a part of the response has arrived."""
         self.answered = False
         """Whether the headers of the response have been read."""
         self.aborted = False

@@ -42,6 +42,7 @@ class Pool:
         body: bytes | None,
         *,
         is_stream: bool = False,
+        may_reuse: bool = True,
     ) -> Response:
         """Send a request, and wait for the headers of the response. `target` is the path with its query.
 
@@ -49,6 +50,7 @@ class Pool:
 
         :param exchange: the state of this request, including its deadline
         :param is_stream: the response is long-lived, like a watch, so its connection will not return to the pool
+        :param may_reuse: False opens a new connection, even if an idle connection is available
         """
         given = dict(headers)
         defaults = [header for header in self._headers.items() if header[0] not in given]
@@ -58,7 +60,8 @@ class Pool:
         # The watch of a Lease is both urgent and a stream. A stream never returns its connection to the pool, so such a
         # request must not take the idle connection that the next Lease renewal needs. (The renewal would have to
         # reconnect, which costs two extra round trips.) An urgent stream therefore opens a new connection.
-        connection = None if is_stream and is_urgent() else idle.take()
+        connection = idle.take() if may_reuse and not (is_stream and is_urgent()) else None
+        exchange.is_reused = connection is not None
         connection = connection or self._dialer.connect(exchange)
         try:
             exchange.attach(connection.socket)

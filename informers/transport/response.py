@@ -26,7 +26,9 @@ class Response:
         parser = self._parser = ResponseParser(method)
         self._pieces: list[bytes] = []
         while not parser.status:
-            self._pieces = parser.feed(connection.receive(exchange))
+            data = connection.receive(exchange)
+            exchange.has_first_byte |= bool(data)
+            self._pieces = parser.feed(data)
         self.exchange, self.connection = exchange, connection
         self.status, self.reason, self.warnings = parser.status, parser.reason, parser.warnings
         self.header = parser.header

@@ -1,12 +1,15 @@
 """`Transport`: sends HTTP requests, each with one total deadline.
 
-Redirects are not followed. A request is retried in two cases:
+Redirects are not followed. A request is retried in three cases:
 
 - The server asks for a retry, with status 429 or 503 and a Retry-After header. Such a response means that the request
   was not processed. The request is then retried within its deadline, unless the caller has its own backoff, as
   informers do.
 - The request fails with 401 or cannot connect. The configuration is then reloaded. If the credentials, the certificates
   or the address have changed, the request is retried once.
+- A read is sent on a reused connection, which ends before the first byte of the response. Proxies close idle
+  connections, and the request can be sent before the client learns of that. As in Go's ``net/http``, the read is
+  repeated on a new connection. A write is not repeated, because the server might have processed it.
 
 Each attempt is reported to the callback `on_request`. A network or TLS failure becomes a `TransportError`, which names
 the address and says whether a write may have taken effect (see `error_mapping.py`).
@@ -229,14 +232,19 @@ class Transport:
 
     def _perform(self, call: Call, timeout: float | None, *, stream: bool) -> bytes | Response:
         deadline = None if timeout is None else time.monotonic() + timeout
-        renewed = False
+        renewed, may_reuse = False, True
         attempt = 0
         while True:
             self._throttle(call, deadline)
             endpoint = self._credentials.current(_left(deadline))
             attempt += 1
+            exchange = Exchange(deadline)
             try:
-                return self._attempt(endpoint, call, deadline, attempt, stream=stream)
+                return self._attempt(endpoint, call, exchange, attempt, stream=stream, may_reuse=may_reuse)
+            except ConnectionReset:
+                if call.is_write or not exchange.is_reused or exchange.has_first_byte or exchange.aborted:
+                    raise
+                may_reuse = False  # whoever has closed this connection has probably closed the other idle ones too
             except (UnauthorizedError, TlsError, ConnectionRefused, DnsError) as error:
                 if renewed or not self._renew(endpoint, deadline, error):
                     raise
@@ -293,9 +301,8 @@ class Transport:
     # --- one attempt
 
     def _attempt(
-        self, endpoint: Endpoint, call: Call, deadline: float | None, attempt: int, *, stream: bool
+        self, endpoint: Endpoint, call: Call, exchange: Exchange, attempt: int, *, stream: bool, may_reuse: bool
     ) -> bytes | Response:
-        exchange = Exchange(deadline)
         with self._condition:
             self._check_open()
             self._in_flight.add(exchange)
@@ -311,7 +318,9 @@ class Transport:
         kept = False
         try:
             headers = self._headers_for(endpoint, call)
-            response = endpoint.pool.send(exchange, call.method, target, headers, call.body, is_stream=stream)
+            response = endpoint.pool.send(
+                exchange, call.method, target, headers, call.body, is_stream=stream, may_reuse=may_reuse
+            )
             exchange.answered = True
             self._report_warnings(endpoint, call, response.warnings)
             if stream and response.status == (101 if call.upgrade else 200):
