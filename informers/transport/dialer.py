@@ -2,16 +2,23 @@
 
 All steps of connecting share the deadline of the request, which is held by its `Exchange`. Another thread can abort any
 step except the DNS lookup.
+
+A dead server often does not refuse a connection. A machine that is switched off drops the connection attempt, and a
+process that hangs accepts the connection but never answers the TLS handshake. So an attempt to connect, including the
+handshake, gets only a part of the request's time. The next attempt goes to the next address of the server's name. An
+address that has timed out is tried again, because a load balancer may then choose another server.
 """
 
 from __future__ import annotations
 
 import logging
+import math
 import socket
 import ssl
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 from urllib.parse import urlsplit
 
 from informers.transport import socks
@@ -25,6 +32,8 @@ from informers.transport.tls import Certificates
 _log = logging.getLogger(__name__)
 _SIGNATURE_FAILURE = 7  # OpenSSL's X509_V_ERR_CERT_SIGNATURE_FAILURE
 _DEFAULT_PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080}
+# The time limit of an attempt to connect, in each round through the addresses. The limit grows for slow networks.
+_ATTEMPT_SECONDS = (3.0, 6.0, 9.0, 12.0, math.inf)
 _TCP_OPTIONS = (
     ("TCP_NODELAY", 1),
     ("TCP_KEEPIDLE", 15),
@@ -91,6 +100,13 @@ class Address(NamedTuple):
         return self.authority.removesuffix(f":{self.port}") + f":{self.port}"
 
 
+class _Target(NamedTuple):
+    """One result of a DNS lookup, as the arguments for `socket.socket` and its method `connect`."""
+
+    family: int
+    address: tuple[Any, ...]
+
+
 class Dialer:
     """Opens connections to one server. Thread-safe. The constructor raises ConfigError if a certificate is invalid."""
 
@@ -108,6 +124,7 @@ class Dialer:
                 context.check_hostname = server.verify and server.assert_hostname is None
             if not server.verify:
                 _log.warning("%s: the certificate is not verified, so the connection is not secure", server.url)
+        self._failed: frozenset[_Target] = frozenset()  # the addresses at which the most recent attempt has failed
         self._proxy_context = None
         if server.proxy is not None and self._first_hop.scheme == "https":
             # As in Go, the certificate settings for the server are also used for the connection to an HTTPS proxy.
@@ -120,15 +137,62 @@ class Dialer:
     def connect(self, exchange: Exchange) -> Connection:
         """Open a new connection for the request `exchange`, within the request's deadline. Raises OSError.
 
-        Aborting `exchange` also aborts the connection attempt. If the server's certificate cannot be verified, this
-        method retries with each TLS context from `Certificates.fallback_contexts`. Each of these contexts trusts a
-        single certificate authority.
+        Aborting `exchange` also aborts the connection attempt.
+        """
+        targets = self._look_up()
+        failure = OSError("the host name has no address")
+        for limit in _ATTEMPT_SECONDS:
+            timed_out = []
+            for target in targets:
+                left = exchange.remaining() or math.inf
+                seconds = min(limit, left if target is targets[-1] else left / 2)
+                try:
+                    return self._attempt(exchange, target, seconds)
+                except OSError as error:
+                    # After a TLS error, such as an unknown certificate, another address would not help.
+                    if exchange.aborted or isinstance(error, ssl.SSLError):
+                        raise
+                    if isinstance(error.__cause__ or error, TimeoutError):
+                        if seconds == left:  # the request has no time left
+                            raise
+                        timed_out.append(target)
+                    failure = error
+            targets = timed_out
+        raise failure
+
+    def _look_up(self) -> list[_Target]:
+        """Return the addresses of the proxy if there is one, or else of the server. Failed addresses come last."""
+        with self._blaming_the_proxy():
+            try:
+                found = socket.getaddrinfo(self._first_hop.host, self._first_hop.port, type=socket.SOCK_STREAM)
+            except UnicodeError as error:
+                raise socket.gaierror(str(error)) from error
+        targets = [_Target(family, address) for family, _, _, _, address in found]
+        failed = self._failed = self._failed.intersection(targets)
+        return sorted(targets, key=failed.__contains__)
+
+    def _attempt(self, exchange: Exchange, target: _Target, seconds: float) -> Connection:
+        """Connect to one address within `seconds`, and remember whether the address works."""
+        try:
+            with exchange.limited_to(None if seconds == math.inf else seconds):
+                connection = self._connect_with_any_context(exchange, target)
+        except OSError:
+            self._failed |= {target}
+            raise
+        self._failed -= {target}
+        return connection
+
+    def _connect_with_any_context(self, exchange: Exchange, target: _Target) -> Connection:
+        """Connect to one address.
+
+        If the server's certificate cannot be verified, this method retries with each TLS context from
+        `Certificates.fallback_contexts`. Each of these contexts trusts a single certificate authority.
         """
         errors: list[ssl.SSLCertVerificationError] = []
         contexts: Sequence[ssl.SSLContext | None] = self._contexts
         for context in contexts or [None]:
             try:
-                return self._connect(exchange, context)
+                return self._connect(exchange, target, context)
             except ssl.SSLCertVerificationError as error:
                 errors.append(error)
         # Every TLS context has failed, so choose one of the errors to raise. A context that trusts the wrong
@@ -136,17 +200,13 @@ class Dialer:
         # such as an expired certificate.
         raise next((error for error in errors if error.verify_code != _SIGNATURE_FAILURE), errors[0])
 
-    def _connect(self, exchange: Exchange, context: ssl.SSLContext | None) -> Connection:
+    def _connect(self, exchange: Exchange, target: _Target, context: ssl.SSLContext | None) -> Connection:
         connection = None
         try:
-            try:
-                connection = Connection(self._open_socket(exchange))
+            with self._blaming_the_proxy():
+                connection = Connection(self._open_socket(exchange, target))
                 if self._proxy is not None:
                     self._pass_proxy(exchange, connection, self._proxy)
-            except OSError as error:
-                if self._proxy is None:
-                    raise
-                raise ProxyError(str(error)) from error
             if context is not None:
                 session = connection.start_tls(
                     exchange, context, _tls_name(self._server.tls_server_name or self.address.host)
@@ -160,28 +220,22 @@ class Dialer:
             raise
         return connection
 
-    def _open_socket(self, exchange: Exchange) -> socket.socket:
-        """Connect to the proxy if there is one, and otherwise to the server. Each IP address is tried in turn."""
+    @contextmanager
+    def _blaming_the_proxy(self) -> Iterator[None]:
+        """If a proxy is used, turn each OSError in the block into a `ProxyError`."""
         try:
-            found = socket.getaddrinfo(self._first_hop.host, self._first_hop.port, type=socket.SOCK_STREAM)
-        except UnicodeError as error:
-            raise socket.gaierror(str(error)) from error
-        failure = OSError("the host name has no address")
-        for family, _, _, _, address in found:
-            try:
-                return self._open_socket_to(exchange, family, address)
-            except TimeoutError:
+            yield
+        except OSError as error:
+            if self._proxy is None:
                 raise
-            except OSError as error:
-                failure = error
-        raise failure
+            raise ProxyError(str(error)) from error
 
-    def _open_socket_to(self, exchange: Exchange, family: int, address: object) -> socket.socket:
-        sock = socket.socket(family)
+    def _open_socket(self, exchange: Exchange, target: _Target) -> socket.socket:
+        sock = socket.socket(target.family)
         try:
             for option in self._server.socket_options:
                 sock.setsockopt(*option)
-            exchange.connect(sock, address)
+            exchange.connect(sock, target.address)
         except BaseException:
             exchange.detach()
             sock.close()

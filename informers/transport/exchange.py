@@ -12,7 +12,8 @@ import errno
 import socket
 import threading
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from typing import Any
 
 
@@ -56,6 +57,16 @@ class Exchange:
     def set_timeout(self, seconds: float | None) -> None:
         """Set the deadline to `seconds` from now; None removes it."""
         self.deadline = None if seconds is None else time.monotonic() + seconds
+
+    @contextmanager
+    def limited_to(self, seconds: float | None) -> Iterator[None]:
+        """Use a deadline of `seconds` from now inside the block, for one step of the request. None means no limit."""
+        deadline = self.deadline
+        self.set_timeout(seconds)
+        try:
+            yield
+        finally:
+            self.deadline = deadline
 
     def received(self, count: int) -> None:
         """Record that `count` bytes were received."""
