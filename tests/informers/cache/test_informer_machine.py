@@ -118,7 +118,7 @@ class Session:
         reflector_config = ReflectorConfig(
             page_size=page_size, prefer_stale=stale, watch_list=watch_list,
             backoff=BackoffConfig(base=0.2, cap=1.0), _short_watch=0.5, _not_found_cap=1.0,
-            _watch_timeout=(10.0, 20.0), _watch_grace=2.0, _min_silence=6.0, _initial_silence=3.0, _initial_total=20.0,
+            watch_timeout=15.0, _watch_grace=2.0, _initial_silence=3.0, _initial_total=20.0,
         )  # fmt: skip
         self.informer = SharedInformer(
             self.source,

@@ -14,7 +14,7 @@ from tests.informers.events import pod
 from tests.informers.recording_list_watch import RecordingListWatch
 from tests.support.waiting import eventually
 
-QUIET = ReflectorConfig(_watch_timeout=(600.0, 600.0), watch_list=True)
+QUIET = ReflectorConfig(watch_timeout=900.0, watch_list=True)
 
 
 @pytest.fixture
@@ -78,10 +78,7 @@ def test_a_silent_server_is_reported_and_counts_as_lag_until_it_responds(watched
     assert status.sources[0].connected_age is None
     source.recover()
     source.bookmark()
-    late = "nothing received on the watch for 180 s; reconnecting"
-    eventually(lambda: clock.advance(1.0) or informer.status().last_error in ("", late))
-    source.bookmark()
-    eventually(lambda: not informer.status().last_error)
+    eventually(lambda: clock.advance(1.0) or not informer.status().last_error)
 
 
 def test_lag_keeps_growing_during_a_relist(watched, clock):

@@ -124,12 +124,12 @@ def test_a_resync_that_fails_is_counted_and_ends_nothing():
     """TestReflectorResync. Upstream the error ends the watch, which did nothing wrong."""
     clock = FakeClock()
     source, sink = RecordingListWatch([pod("a")], clock=clock), FakeSink()
-    reflector = Reflector(source, sink, resync=10.0, clock=clock, random=lambda: 0.5)
+    reflector = Reflector(source, sink, resync=2.0, clock=clock, random=lambda: 0.5)
     reflector.start()
     sink.wait(lambda: len(sink.objects) == 1)
     for count in (1, 2):
         clock.wait_for_sleepers(2)
-        clock.advance(10.0)
+        clock.advance(2.0)
         sink.wait(lambda count=count: sink.resyncs == count)
     source.add(pod("b"))
     sink.wait(lambda: len(sink.objects) == 2)

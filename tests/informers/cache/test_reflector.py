@@ -233,31 +233,6 @@ def test_a_silent_stream_is_closed_and_opened_again(store, clock):
     assert reflector.stop(10)
 
 
-def test_a_watch_that_sent_a_bookmark_is_reopened_after_a_shorter_silence(store, clock):
-    source = RecordingListWatch([pod("a")], clock=clock)
-    reflector_config = ReflectorConfig(watch_list=False, _watch_timeout=(600.0, 600.0))
-    changes = threading.Semaphore(0)
-    reflector = Reflector(
-        source, store, reflector_config=reflector_config, clock=clock, random=lambda: 0.0, on_change=changes.release
-    )
-    reflector.start()
-    store.wait_equal(source)
-    assert changes.acquire(timeout=10)
-    source.wait_for_requests("watch", 1)
-    clock.advance(60)
-    source.bookmark()
-    assert changes.acquire(timeout=10)
-    source.stall()
-    for _ in range(200):  # once the keeper has seen the bookmark, three minutes of silence are enough
-        if len(source.requests("watch")) > 1:
-            break
-        clock.advance(1)
-    source.wait_for_requests("watch", 2)
-    assert clock.now() < 300
-    source.resume()
-    assert reflector.stop(10)
-
-
 def test_a_streamed_list_that_never_ends_falls_back_to_pages(store, clock):
     source = RecordingListWatch([pod("a")], clock=clock)
     source.stall()

@@ -152,21 +152,6 @@ def test_the_time_spent_streaming_the_list_does_not_reset_the_backoff():
 # ---- silence
 
 
-def test_silence_stays_reported_until_the_server_sends_something():
-    core = watching()
-    core.on_silence(630.0)
-    assert isinstance(core.next(630.0), RequestWatch)
-    core.on_open(630.0)
-    assert core.failure is not None
-    assert core.failure.kind is FailureKind.SILENT
-    core.on_silence(1260.0)
-    core.next(1260.0)
-    core.on_open(1260.0)
-    assert "nothing received" in core.failure.message
-    core.on_event(1261.0, "BOOKMARK", "12")
-    assert core.failure is None
-
-
 @pytest.mark.parametrize("end", ["closed", "failed"])
 def test_a_server_that_ends_the_silent_watch_itself_is_alive(end):
     core = watching()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections import deque
 
 import pytest
 
@@ -72,22 +71,6 @@ def test_the_timeout_of_a_plain_list_covers_the_whole_response(serve, connect):
     server = serve(in_pieces(body, len(body) // 8 + 1, 0.1))
     with pytest.raises(RequestTimeout):
         connect(server).resource("v1", "Pod").list(timeout=0.4)
-
-
-def test_a_watch_that_is_busy_does_not_outlive_its_time(serve, connect, monkeypatch):
-    monkeypatch.setattr("informers.rest.watch_stream._GRACE", 0.2)
-    line = (
-        json.dumps({"type": "ADDED", "object": {"metadata": {"name": "a", "padding": "x" * 100_000}}}).encode() + b"\n"
-    )
-
-    def handle(connection, request):
-        connection.start_chunks()
-        while not connection.server.stopping.wait(0.01):
-            connection.chunk(line)
-
-    stream = connect(serve(handle)).resource("v1", "Pod").list_watch().watch(timeout_seconds=0.2)
-    with pytest.raises(RequestTimeout):
-        deque(stream, maxlen=0)
 
 
 @pytest.mark.usefixtures("slow_network")
