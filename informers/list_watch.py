@@ -22,6 +22,9 @@ from informers.objects.object import Object
 Versions = dict[ObjectKey, tuple[str, str]]
 """The uid and the resourceVersion of each object."""
 
+WATCH_GRACE = 5.0
+"""Seconds for which a watch may be silent after the server should have ended it. Afterwards, the watch times out."""
+
 
 class WatchEvent(msgspec.Struct, frozen=True, gc=False):
     """One watch event. `type` is ADDED, MODIFIED, DELETED or BOOKMARK (whose object has only metadata)."""

@@ -448,9 +448,10 @@ class Reflector:
 
     def _open(self, step: RequestWatch) -> WatchStream | None:
         self._begin_list(step.resource_version)
+        deadline = Deadline(min(self._request_timeout, self._core.open_timeout(self._clock.now())))
         try:
             if self._core.resumes:
-                latest = self._source.latest_version(timeout=self._request_timeout)
+                latest = self._source.latest_version(timeout=deadline.left())
                 if not self._core.may_resume(self._clock.now(), latest):
                     return None
             self._counters.counts["watches"] += 1
@@ -460,7 +461,7 @@ class Reflector:
                 allow_bookmarks=True,
                 send_initial_events=True if step.send_initial_events else None,
                 resource_version_match=step.resource_version_match,
-                timeout=self._request_timeout,
+                timeout=deadline.left(),
             )
         except Exception as error:  # noqa: BLE001 - `ReflectorCore` decides how to react to every failure
             self._on_request_error(error)
@@ -568,9 +569,9 @@ class Reflector:
         now = self._clock.now()
         ends = kind == "BOOKMARK" and obj.annotations.get(_INITIAL_EVENTS_END) == "true"
         verdict = self._core.on_event(now, kind, obj.resource_version, initial_events_end=ends)
-        # A bookmark event may shorten the time that the watch is allowed to stay silent. Wake up the thread that closes
-        # silent watches, so that the thread uses the new time limit.
-        if kind == "BOOKMARK":
+        # The end of a streamed list shortens the time that the watch is allowed to stay silent. Wake up the thread that
+        # closes silent watches, so that the thread uses the new time limit.
+        if verdict is Reaction.SNAPSHOT:
             with self._condition:
                 self._condition.notify_all()
         self._counters.counts["events"] += 1

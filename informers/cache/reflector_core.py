@@ -9,17 +9,23 @@ reflector. `docs/internals/informers.md` describes the main rules. The caller su
 
 A *consistent list* is requested without a resourceVersion, and returns the latest state. A *streamed list* is an
 initial list that the server sends as the first events of a watch (WatchList).
+
+HTTP/1.1 has no pings, so the watch of a hung server looks like the watch of a kind that does not change. To tell them
+apart, the reflector asks the server to end each watch after a few seconds. A watch that the server ends on time is
+*renewed*. A watch that ends in any other way is *resumed*, which takes one more request (see `may_resume`).
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum
 
 from informers.cache.backoff import Backoff, BackoffConfig
 from informers.cache.failure import Failure, FailureKind, classify
-from informers.list_watch import Outage
+from informers.errors import RequestTimeout
+from informers.list_watch import WATCH_GRACE, Outage
 from informers.objects.resource_version import is_older
 from informers.redaction import describe_exception
 from informers.support.arguments import checked
@@ -40,20 +46,25 @@ class ReflectorConfig:
     `backoff` sets the waits between retries. While the server refuses connections, the reflector does not back off, but
     retries about once a second.
 
-    :raises ValueError: `page_size` is negative
+    `watch_timeout` is the longest duration of one watch, in seconds. The server ends each watch after between two
+    thirds of this time and the full time, and the reflector opens the next watch at once. If the server hangs, the
+    reflector notices that within `watch_timeout` plus 5 seconds. Keep the value below the idle timeout of your load
+    balancer. With the default value, each watched kind and namespace costs five requests per minute.
+
+    :raises ValueError: `page_size` is negative, or `watch_timeout` is not between 5 and 3600
     """
 
     page_size: int = 500
     prefer_stale: bool = False
     watch_list: bool = False
     backoff: BackoffConfig = field(default_factory=BackoffConfig)
+    watch_timeout: float = 15.0
 
     # Times in seconds, which only our own tests change.
-    _watch_timeout: tuple[float, float] = (300.0, 600.0)  # each watch requests a random timeout from this range
-    _watch_grace: float = 30.0  # how long a watch may outlast its requested timeout before the reflector closes it
-    # A watch that has received a bookmark has an idle timeout: the reflector closes the watch if no event arrives in
-    # time. The timeout is three times the longest pause between events so far, but at least `_min_silence` seconds.
-    _min_silence: float = 180.0
+    # The reflector closes a watch that delivers no event for this long after its requested timeout. An HTTP watch fails
+    # sooner by itself (see `WATCH_GRACE`), because it can tell a silent connection from a large event on a slow link.
+    _watch_grace: float = 30.0
+    _check_interval: float = 300.0  # how often the server's resourceVersion is checked while watches end on time
     _initial_silence: float = 30.0  # the longest pause between two objects of a list that is streamed through a watch
     _initial_total: float = 300.0  # the longest total duration of a list that is streamed through a watch
     _short_watch: float = 1.0  # a watch that ends sooner than this, without any event, counts as a failure
@@ -65,6 +76,9 @@ class ReflectorConfig:
     def __post_init__(self) -> None:
         if self.page_size < 0:
             raise ValueError(f"page_size: expected a number of objects, or 0 to disable paging, got {self.page_size}")
+        # The server sends a bookmark two seconds before it ends a watch, so a much shorter watch would get none.
+        if not 5 <= self.watch_timeout <= 3600:
+            raise ValueError(f"watch_timeout: expected between 5 and 3600 seconds, got {self.watch_timeout}")
 
 
 _CONSISTENT = ""
@@ -156,7 +170,9 @@ class ReflectorCore:
         self._cut_short = 0  # the number of consecutive streamed lists that ended before they were complete
         self._snapshot_at: float | None = None
         self._listed_version = ""  # the resourceVersion of the last complete list
-        self._just_listed = False
+        self._checked_at = -math.inf  # when a response last showed that the server has reached `version`
+        self._needs_check = True  # whether `may_resume` must be called before the next watch
+        self._ended_on_time = False  # whether the server ended the most recent watch at the requested time
         # The open stream
         self._collecting = False
         # True while the watch is sending synthetic ADDED events. If a watch starts from version "" or "0", the server
@@ -171,8 +187,6 @@ class ReflectorCore:
         # objects were known to be up to date. It is saved when the reflector gives up on a watch in order to list.
         self._current_at: float | None = None
         self._last_initial = 0.0
-        self._longest_gap = 0.0
-        self._bookmarked = False
 
     @property
     def current_at(self) -> float | None:
@@ -214,9 +228,24 @@ class ReflectorCore:
         return self._requested
 
     def _watch_step(self, version: str, *, initial: bool) -> RequestWatch:
-        low, high = self._config._watch_timeout
-        seconds = int(low + (high - low) * self._random())
-        return RequestWatch(version, max(1, seconds), initial, "NotOlderThan" if initial else None)
+        if initial:  # the server must not end this watch before the list is complete; see `deadline` for the limits
+            return RequestWatch(version, math.ceil(2 * self._config._initial_total), True, "NotOlderThan")
+        # The jitter keeps the reflectors that have started together from renewing their watches together.
+        return RequestWatch(version, int(self._config.watch_timeout * (2 + self._random()) / 3), False, None)
+
+    def open_timeout(self, now: float) -> float:
+        """Return the seconds that opening the requested watch may take, including the request for `may_resume`.
+
+        The server may be silent for `watch_timeout` plus a grace period, whether a watch is open or is being opened.
+        After that time, the reflector must report a failure. The following attempts get more and more time, because the
+        server might merely be slow.
+        """
+        if self.phase is not Phase.WATCHING:
+            return math.inf
+        longest_silence = self._config.watch_timeout + WATCH_GRACE
+        if self.failure is not None:
+            return longest_silence * (1 + self._backoff.failures)
+        return max(self._last_activity + longest_silence - now, WATCH_GRACE)
 
     def _snapshot_version(self) -> str:
         if not self._config.prefer_stale or self._unavailable:
@@ -247,7 +276,7 @@ class ReflectorCore:
             self._continue = continue_
             return Reaction.COLLECT
         self._complete(now, self._first_page)
-        self._just_listed = True
+        self._needs_check = False
         self.phase = Phase.WATCHING
         return Reaction.SNAPSHOT
 
@@ -260,7 +289,8 @@ class ReflectorCore:
         self.version = self._listed_version = version
         self.snapshots += 1
         self.failure = None
-        self._snapshot_at = self._last_activity = now
+        self._snapshot_at = self._last_activity = self._checked_at = now
+        self._ended_on_time = False
         self._continue = None
         self._unavailable = self._unpaged = self._list_once = self._missing = False
 
@@ -279,7 +309,7 @@ class ReflectorCore:
     @property
     def resumes(self) -> bool:
         """Whether the requested watch resumes an earlier watch. If so, call `may_resume` before opening the watch."""
-        return self.phase is Phase.WATCHING and not self._just_listed
+        return self.phase is Phase.WATCHING and self._needs_check
 
     def may_resume(self, now: float, latest: str) -> bool:
         """Report the server's current resourceVersion, and return whether the watch can be resumed.
@@ -290,6 +320,7 @@ class ReflectorCore:
         and sends no events until it reaches that version.
         """
         if not is_older(latest, self.version):
+            self._checked_at = now
             return True
         self._outage.over()
         self._unavailable = True
@@ -306,26 +337,18 @@ class ReflectorCore:
         requested = self._requested
         assert isinstance(requested, RequestWatch)
         self._collecting = requested.send_initial_events
-        self._just_listed = False
-        # Opening a watch clears the last failure, with two exceptions. If the watch begins by streaming a list, the
-        # failure is cleared only when that list is complete. If the previous watch was closed for being silent, the
-        # failure is cleared only when an event arrives.
-        if not self._collecting and self.failure is not None and self.failure.kind is not FailureKind.SILENT:
+        self._needs_check = True
+        if not self._collecting:  # if the watch begins with a list, the failure lasts until that list is complete
             self.failure = None
         self._synthetic = requested.resource_version in _SYNTHETIC_FROM and not requested.send_initial_events
         self.opened_at = self._last_activity = self._last_initial = now
         self._opened_version = self.version
         self._received = 0
-        self._longest_gap = 0.0
-        self._bookmarked = False
 
     def on_event(self, now: float, type_: str, version: str, *, initial_events_end: bool = False) -> Reaction:
         """Report an event of the current watch. ERROR events are reported with `on_error` instead."""
-        self._longest_gap = max(self._longest_gap, now - self._last_activity)
         self._last_activity = now
         self._received += 1
-        if self.failure is not None and not self._collecting:
-            self.failure = None
         if type_ == "BOOKMARK":
             return self._bookmark(now, version, initial_events_end)
         known = type_ in ("ADDED", "MODIFIED", "DELETED")
@@ -353,17 +376,15 @@ class ReflectorCore:
 
         `version` is the resourceVersion of the last change, and `added` says whether any change is an ADDED event.
         """
-        self._longest_gap, self._last_activity = max(self._longest_gap, now - self._last_activity), now
+        self._last_activity = now
         self._received += count
         if self._collecting:
             self._last_initial = now if added else self._last_initial
             return Reaction.COLLECT
-        self.failure = None
         self.version = version or self.version
         return Reaction.APPLY
 
     def _bookmark(self, now: float, version: str, initial_events_end: bool) -> Reaction:
-        self._bookmarked = True
         if not self._collecting:
             self._synthetic = False
             self.version = version or self.version
@@ -393,30 +414,46 @@ class ReflectorCore:
             return None
         if self._collecting:
             return min(self._last_initial + config._initial_silence, opened + config._initial_total)
-        if self._bookmarked:
-            return self._last_activity + max(config._min_silence, 3.0 * self._longest_gap)
-        return opened + requested.timeout_seconds + config._watch_grace
+        if requested.send_initial_events:
+            # The list is complete, but the server will keep this watch open for minutes. Replace it by a short watch as
+            # soon as it is quiet, and leave half of `watch_timeout` for opening that watch.
+            return self._last_activity + config.watch_timeout / 2
+        return max(opened + requested.timeout_seconds, self._last_activity) + config._watch_grace
 
     def on_silence(self, now: float) -> None:
-        """Report that the reflector closed the watch because no event arrived by the time that `deadline` returned."""
+        """Report that the watch has timed out, or that no event arrived by the time that `deadline` returned."""
         self.opened_at = None
         if self._collecting:
             # The server accepted the request to stream a list, but did not send the bookmark that ends the list.
             self.watch_list = False
             self._list_instead(Failure(FailureKind.SILENT, "the streamed list did not complete in time"))
             return
+        if isinstance(self._requested, RequestWatch) and self._requested.send_initial_events:
+            return  # the server has missed no deadline; see `deadline`
         quiet = now - self._last_activity
         self.failure = Failure(FailureKind.SILENT, f"nothing received on the watch for {quiet:.0f} s; reconnecting")
 
     def on_close(self, now: float) -> None:
         """Report that the watch ended without an error."""
         self._last_activity = now
-        self._end_watch(now, None)
+        requested = self._requested
+        assert isinstance(requested, RequestWatch)
+        # The server starts counting a little earlier than the reflector, so allow for a difference.
+        if self._collecting or self._watch_duration(now) < 0.9 * requested.timeout_seconds:
+            self._end_watch(now, None)
+            return
+        self.opened_at, self._ended_on_time, self._short_watches = None, True, 0
+        self._backoff.record_success(math.inf)
+        # A restore of etcd includes a restart of the API servers, which would have ended this watch early. So the
+        # server's version needs no check, which can be expensive with a selector. An occasional check remains, because
+        # a proxy can send the next watch to another server.
+        self._needs_check = now - self._checked_at >= self._config._check_interval
 
     def _end_watch(self, now: float, failure: Failure | None) -> None:
         lasted = self._watch_duration(now)
         self.opened_at = None
         short = lasted < self._config._short_watch
+        was_renewed, self._ended_on_time = self._ended_on_time, False
         if self._collecting:
             self._initial_cut(now, short, failure)
             return
@@ -425,12 +462,13 @@ class ReflectorCore:
             self._short_watches = 0
             self.failure = failure
             return
-        if not self._received:
+        if not self._received and not was_renewed:
             self._relist(now, failure or Failure(FailureKind.SHORT, "the watch ended immediately without any event"))
             return
-        # The watch ended quickly. It did deliver events, which shows that the server accepts our resourceVersion, so no
-        # new list is needed. To avoid reconnecting in a tight loop, wait before the next watch in two cases: the events
-        # did not advance the resourceVersion, or more than three watches in a row ended quickly.
+        # The watch ended quickly. But it has delivered events, or the previous watch has lasted its full time. Both show
+        # that the server accepts our resourceVersion, so no new list is needed. To avoid reconnecting in a tight loop,
+        # wait before the next watch in two cases: the resourceVersion has not advanced, or more than three watches in a
+        # row ended quickly.
         self._short_watches += 1
         if self.version == self._opened_version or self._short_watches > 3:
             self._pause(now, failure or Failure(FailureKind.SHORT, "the watch ended almost immediately"))
@@ -471,7 +509,8 @@ class ReflectorCore:
         The next watch starts from that version.
         """
         self.version = version if is_older(self.version, version) else self.version
-        self._last_activity, self._just_listed = now, True
+        self._last_activity = self._checked_at = now
+        self._needs_check = False
 
     def on_unconfirmed(self) -> None:
         """Report that the reflector's objects might be out of date. The next step is to list the latest state."""
@@ -486,8 +525,11 @@ class ReflectorCore:
         ERROR events of a watch are reported here too.
         """
         failure = classify(error)
-        self._just_listed = False
+        self._needs_check = True
         established = self.opened_at is not None
+        if established and isinstance(error, RequestTimeout):
+            self.on_silence(now)
+            return
         requested = self._requested
         if failure.kind is not FailureKind.REFUSED and not established:
             self._outage.over()

@@ -21,8 +21,7 @@ class ReflectorStatus:
 
     `lag` is the time since the server last confirmed that the reflector's objects are up to date. A list, an event, a
     bookmark, and the start or normal end of a watch all count as confirmation. With a healthy API server, the lag stays
-    below about a minute. If the server sends no bookmarks, the lag can reach the duration of a watch (ten minutes). The
-    lag keeps growing while the server is silent or unreachable.
+    below `ReflectorConfig.watch_timeout`. The lag keeps growing while the server is silent or unreachable.
 
     `failing_age` is how long requests have been failing, or None if the last request succeeded. `failure` is the type
     of the current failure, such as "refused", "connection", "forbidden" or "not found" (the kind is not served). It is

@@ -107,7 +107,7 @@ class HttpBackend:
             address=self.server,
             resource=request.resource,
             failure=lambda raised: self._transport.failure(raised, stream.exchange, call),
-            finish=lambda: self._transport.forget(stream),
+            finish=lambda reuse: self._transport.forget(stream, reuse=reuse),
         )
 
     def _not_found(self, error: ApiError, request: Request, timeout: float | None) -> ApiError:

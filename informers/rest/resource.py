@@ -280,8 +280,8 @@ class Resource(Generic[ModelT]):
         :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
         :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
         :param resource_version: watch for changes after this version; None begins with the current objects
-        :param timeout_seconds: ask the server to end the stream after this time. If the stream is still open 30 s
-            later, the connection is considered dead
+        :param timeout_seconds: ask the server to end the stream after this time. If the stream then stays open and is
+            silent for 5 s, reading it raises `RequestTimeout`
         :param allow_bookmarks: let the server send BOOKMARK events, which carry only a version
         :param send_initial_events: begin with events for the current objects, followed by a BOOKMARK event (KEP-3157)
         :param resource_version_match: applies only with `send_initial_events`, and then defaults to "NotOlderThan"

@@ -16,7 +16,7 @@ from workqueue.rate_limiters import exponential_delay
 
 _FIRST_PAUSE = 0.1
 _LONGEST_PAUSE = 5.0
-_WATCH_SECONDS = 300.0
+_WATCH_SECONDS = 15.0  # a short watch shows soon whether the server hangs; see `ReflectorConfig.watch_timeout`
 
 
 class ObjectWait:

@@ -13,16 +13,16 @@ from collections.abc import Callable
 
 from informers.errors import MalformedResponseError
 from informers.key import ObjectKey
-from informers.list_watch import WatchEvent, WatchStream
+from informers.list_watch import WATCH_GRACE, WatchEvent, WatchStream
 from informers.rest.decoder import Malformed, ObjectDecoder
 from informers.transport.gunzip import Gunzip, is_gzip
 from informers.transport.response import Response
+from workqueue.clock import Deadline
 from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
 _SMALLEST_READ, _LARGEST_READ = 64 << 10, 512 << 10
 _LONGEST_LINE = 32 << 20  # about ten times the largest object that a server accepts
-_GRACE = 30.0  # a watch that is still open this many seconds after its timeoutSeconds is considered dead
 
 
 class Lines:
@@ -75,7 +75,7 @@ class HttpWatchStream(WatchStream):
 
     - ApiError for an ERROR event.
     - TransportError if the connection is lost, or if the watch is overdue. The server is expected to end the watch
-      after the constructor's parameter `seconds`. A watch that is still open 30 seconds later is overdue.
+      after the constructor's parameter `seconds`. After that time, a watch that is silent for 5 seconds is overdue.
     - MalformedResponseError if the response violates HTTP. Events that arrived together with the invalid part are lost.
 
     An invalid event is logged and skipped. The attribute `unreadable` counts the skipped events, and `last_unreadable`
@@ -84,6 +84,8 @@ class HttpWatchStream(WatchStream):
 
     An invalid DELETED event is never skipped, because the deleted object would stay in the cache forever. Such an event
     raises MalformedResponseError. The caller must list the objects to find out which object is gone.
+
+    When the stream has ended, `finish` is called once. Its argument says whether the connection may be reused.
     """
 
     def __init__(
@@ -95,7 +97,7 @@ class HttpWatchStream(WatchStream):
         address: str,
         resource: str,
         failure: Callable[[Exception], Exception],
-        finish: Callable[[], None],
+        finish: Callable[[bool], None],
     ) -> None:
         self.unreadable = 0
         self.last_unreadable = ""
@@ -114,8 +116,8 @@ class HttpWatchStream(WatchStream):
         self._reading = False
         self._closed = False
         self._finished = False
-        if seconds is not None:
-            response.exchange.set_timeout(seconds + _GRACE)
+        self._end = Deadline(seconds)
+        self._ended_on_time = False
         after_fork(self, HttpWatchStream._after_fork)
 
     def _after_fork(self) -> None:
@@ -211,6 +213,9 @@ class HttpWatchStream(WatchStream):
         # Large reads are faster, but a hundred watches that start together should not each allocate a large buffer. So
         # the read size starts small, and grows with the amount of data that this watch has received.
         size = min(_SMALLEST_READ + self._response.received_bytes // 32, _LARGEST_READ)
+        # Set the timeout for each read, so that neither a slow link nor a slow caller makes a working watch time out.
+        if (left := self._end.left()) is not None:
+            self._response.exchange.set_timeout(left + WATCH_GRACE)
         try:
             pieces = self._response.read(size) if self._gunzip is None else self._decompress(self._gunzip, size)
             self._ready.extend(self._lines.feed(*pieces))
@@ -229,6 +234,8 @@ class HttpWatchStream(WatchStream):
     def _on_end(self) -> None:
         if self._lines.pending or (self._gunzip is not None and self._gunzip.incomplete):
             raise ConnectionResetError("the watch response was truncated")
+        # A server that ends a watch early is probably shutting down, so its connection must not be used again.
+        self._ended_on_time = (left := self._end.left()) is not None and left < 1.0
         self._closed = True
 
     def close(self) -> None:
@@ -242,4 +249,4 @@ class HttpWatchStream(WatchStream):
     def _release(self) -> None:
         if not self._finished:
             self._finished = True
-            self._finish()
+            self._finish(self._ended_on_time)

@@ -49,7 +49,7 @@ class Pool:
         The caller has to release or close the response. Nothing is retried, and no redirect is followed.
 
         :param exchange: the state of this request, including its deadline
-        :param is_stream: the response is long-lived, like a watch, so its connection will not return to the pool
+        :param is_stream: the response is long-lived, like a watch
         :param may_reuse: False opens a new connection, even if an idle connection is available
         """
         given = dict(headers)
@@ -57,10 +57,11 @@ class Pool:
         request = encode_request(method, self._prefix + target, [*defaults, *headers], body)
         exchange.remaining()
         idle = self._idle_for_urgent if is_urgent() else self._idle
-        # The watch of a Lease is both urgent and a stream. A stream never returns its connection to the pool, so such a
+        # The watch of a Lease is both urgent and a stream. A stream occupies its connection for a long time, so such a
         # request must not take the idle connection that the next Lease renewal needs. (The renewal would have to
-        # reconnect, which costs two extra round trips.) An urgent stream therefore opens a new connection.
-        connection = idle.take() if may_reuse and not (is_stream and is_urgent()) else None
+        # reconnect, which costs two extra round trips.) An urgent stream therefore has a connection of its own.
+        is_pooled = not (is_stream and is_urgent())
+        connection = idle.take() if is_pooled and may_reuse else None
         exchange.is_reused = connection is not None
         connection = connection or self._dialer.connect(exchange)
         try:
@@ -69,7 +70,7 @@ class Pool:
             exchange.remaining()
             exchange.sent = True
             connection.send(request)
-            return Response(exchange, connection, method, idle.put)
+            return Response(exchange, connection, method, idle.put if is_pooled else Connection.close)
         except BaseException:
             exchange.detach()
             connection.close()

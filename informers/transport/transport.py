@@ -185,11 +185,18 @@ class Transport:
         assert isinstance(answer, Response)
         return answer
 
-    def forget(self, response: Response) -> None:
-        """Close the connection of a response that the method `open` returned."""
+    def forget(self, response: Response, *, reuse: bool = False) -> None:
+        """Close a response that the method `open` returned.
+
+        :param reuse: keep the connection for another request, if the response is complete. This saves a TLS handshake
+            each time that a watch is renewed
+        """
         with self._condition:
             self._in_flight.discard(response.exchange)
-        response.close()
+        if reuse:
+            response.release()
+        else:
+            response.close()
 
     @contextmanager
     def cancel_scope(self, cancellation: Cancellation) -> Iterator[None]:

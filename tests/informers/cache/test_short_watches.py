@@ -1,0 +1,127 @@
+"""No watch is silent for long: the server ends each watch after seconds, and a watch that does not end is replaced."""
+
+import math
+
+import pytest
+
+from informers import ReflectorConfig
+from informers.cache.failure import FailureKind
+from informers.cache.reflector_core import ReflectorCore, RequestList, RequestWatch
+from informers.errors import ConnectionReset, RequestTimeout, TooManyRequestsError
+from tests.informers.cache.test_reflector_core import listed, next_request, streaming, watching
+
+
+def renew(core, now):
+    """Let the server end the watch at the time `now`, and open the next one. Return whether the version was checked."""
+    core.on_close(now)
+    assert isinstance(core.next(now), RequestWatch)
+    is_checked = core.resumes and core.may_resume(now, core.version)
+    core.on_open(now)
+    return is_checked
+
+
+@pytest.mark.parametrize(
+    ("options", "draw", "seconds"),
+    [({}, 0.0, 10), ({}, 0.999, 14), ({"watch_timeout": 120}, 0.0, 80), ({"watch_timeout": 120}, 0.999, 119)],
+)
+def test_a_watch_lasts_between_two_thirds_of_the_limit_and_the_limit(options, draw, seconds):
+    core = ReflectorCore(ReflectorConfig(**options), random=lambda: draw)
+    core.next(0)
+    core.on_page(0, "10", None)
+    assert core.next(0).timeout_seconds == seconds
+
+
+@pytest.mark.parametrize("seconds", [0, 4.9, 3601, math.inf, math.nan])
+def test_an_unusable_limit_is_rejected(seconds):
+    with pytest.raises(ValueError, match=f"watch_timeout: expected between 5 and 3600 seconds, got {seconds}"):
+        ReflectorConfig(watch_timeout=seconds)
+
+
+def test_while_watches_end_on_time_the_version_of_the_server_is_checked_only_every_five_minutes():
+    core = watching()
+    assert [now for now in range(10, 700, 10) if renew(core, now)] == [300, 600]
+
+
+def test_the_version_is_checked_if_a_renewal_has_failed():
+    core = watching()
+    core.on_close(10)
+    core.next(10)
+    core.on_error(10, ConnectionReset("cut"))
+    assert core.resumes
+
+
+def test_a_renewed_watch_that_is_cut_at_once_causes_no_list_unless_that_happens_again():
+    core = watching()
+    renew(core, 10)
+    core.on_error(10, ConnectionReset("cut"))
+    step, now = next_request(core, 10)
+    assert isinstance(step, RequestWatch)
+    core.on_open(now)
+    core.on_error(now, ConnectionReset("cut"))
+    assert isinstance(next_request(core, now)[0], RequestList)
+
+
+def test_a_watch_that_lasts_its_time_resets_the_backoff():
+    core, now = listed(), 0.0
+    for _ in range(8):
+        _, now = next_request(core, now)
+        core.on_error(now, TooManyRequestsError("slow"))
+    _, now = next_request(core, now)
+    core.on_open(now)
+    core.on_close(now + 10)
+    core.next(now + 10)
+    core.on_error(now + 10, TooManyRequestsError("slow"))
+    assert core.next(now + 10).seconds < 1
+
+
+def test_a_watch_that_has_timed_out_is_resumed_at_once_and_is_a_failure_until_the_next_watch_is_open():
+    core = watching("10")
+    core.on_event(8, "BOOKMARK", "11")
+    core.on_error(15, RequestTimeout("timed out while reading the response"))
+    assert core.next(15) == RequestWatch("11", 10, False, None)
+    assert core.failure.kind is FailureKind.SILENT
+    assert core.failure.message == "nothing received on the watch for 7 s; reconnecting"
+    core.on_open(16)
+    assert core.failure is None
+
+
+def test_a_watch_is_not_cut_while_it_delivers_events():
+    core = watching()
+    for now in range(20, 200, 20):
+        assert core.deadline() > now
+        core.on_event(now, "MODIFIED", str(now))
+
+
+def test_a_streamed_list_may_take_longer_than_a_watch():
+    core = streaming()
+    requested = core.next(0)
+    core.on_open(0)
+    for now in range(20, 300, 20):
+        assert now < min(core.deadline(), requested.timeout_seconds)
+        core.on_event(now, "ADDED", str(now))
+
+
+def test_the_long_watch_of_a_streamed_list_is_replaced_by_a_short_watch_without_a_failure():
+    core = streaming()
+    core.on_event(100, "BOOKMARK", "20", initial_events_end=True)
+    assert core.deadline() == 107.5
+    core.on_silence(107.5)
+    assert (core.next(107.5), core.failure) == (RequestWatch("20", 10, False, None), None)
+
+
+@pytest.mark.parametrize(("now", "seconds"), [(0, 20), (12, 8), (19, 5)])
+def test_the_time_for_opening_a_watch_counts_as_silence(now, seconds):
+    core = listed()
+    core.next(now)
+    assert core.open_timeout(now) == seconds
+
+
+def test_a_slow_server_gets_more_time_for_each_attempt_to_open_a_watch():
+    core, now, timeouts = listed(), 0.0, []
+    for _ in range(3):
+        step, now = next_request(core, now)
+        assert isinstance(step, RequestWatch)
+        timeouts.append(core.open_timeout(now))
+        now += timeouts[-1]
+        core.on_error(now, RequestTimeout("timed out"))
+    assert timeouts == [20, 40, 60]
