@@ -27,6 +27,7 @@ from informers.cache.reflector_core import (
 )
 from informers.cache.sink import EVENT_TYPES, Sink, runs
 from informers.cache.status import ReflectorCounters, ReflectorStatus
+from informers.doubt import Doubt
 from informers.errors import ExpiredError
 from informers.key import ObjectKey
 from informers.list_watch import ListWatch, Versions, WatchEvent, WatchListSupport, WatchStream
@@ -84,6 +85,7 @@ class Reflector:
         self._shared_source, self._source = source, source.for_one_reader()
         self._page_size = config.page_size
         self._watch_list_support = source.watch_list_support or WatchListSupport()
+        self._doubt = source.doubt or Doubt()
         self._sink = sink
         self._resync = resync
         self._request_timeout = request_timeout
@@ -102,7 +104,7 @@ class Reflector:
         self._threads: list[threading.Thread] = []
         self._stopped = False
         self._stream: WatchStream | None = None
-        self._overdue = False
+        self._overdue = self._doubted = False  # why another thread has closed the current watch
         self._catch_up_due = self._replaying = False
         self._waiting = False
         self._counters = ReflectorCounters(self.name, _log)
@@ -123,6 +125,7 @@ class Reflector:
                 threading.Thread(target=self._run, name=f"reflector {self.name}", daemon=True),
                 threading.Thread(target=self._keep, name=f"reflector keeper {self.name}", daemon=True),
             ]
+            self._doubt.add_listener(self._resume_watch)
             for thread in self._threads:
                 thread.start()
 
@@ -179,6 +182,15 @@ class Reflector:
         if source is not self._shared_source:
             source.interrupt()
 
+    def _resume_watch(self) -> None:
+        """Close the watch because its connection is in doubt, so that the request thread opens a new watch."""
+        with self._condition:
+            stream = self._stream
+            if stream is None or self._replaying or not self._core.may_interrupt:
+                return
+            self._doubted = True
+        stream.close()
+
     def list_versions(self) -> tuple[Versions, str] | None:
         """Ask the source for the uid and resourceVersion of every object; see `ListWatch.versions`.
 
@@ -201,6 +213,7 @@ class Reflector:
             self._stopped = True
             stream = self._stream
             self._condition.notify_all()
+        self._doubt.remove_listener(self._resume_watch)
         if stream is not None:
             stream.close()
         self._source.interrupt()
@@ -479,14 +492,18 @@ class Reflector:
             usable = self._read(stream)
         except BaseException as error:  # noqa: BLE001 - `ReflectorCore` decides how to react to every failure
             failure = error
-        overdue = self._release(stream)
-        now = self._clock.now()
+        self._release(stream)
+        overdue, now = self._overdue, self._clock.now()
         if self._stopped or self._catch_up_due or not usable or (overdue and self._replaying):
             return
         if overdue:
             self._core.on_silence(now)
+            if self._core.failure is not None:
+                self._doubt.on_timeout()
         elif failure is not None:
             self._core.on_error(now, failure)
+        elif self._doubted:
+            self._core.on_interrupted()
         else:
             self._core.on_close(now)
 
@@ -549,19 +566,17 @@ class Reflector:
             if self._core.failure is None:
                 self._counters.failing_since = None
             self._stream = stream
-            self._overdue = False
+            self._overdue = self._doubted = False
             unwanted = self._stopped or self._catch_up_due
             self._condition.notify_all()  # tell the thread that closes silent watches about the new watch's deadline
         if unwanted:  # `stop` or `catch_up` was called while the stream was being opened
             stream.close()
 
-    def _release(self, stream: WatchStream) -> bool:
+    def _release(self, stream: WatchStream) -> None:
         with self._condition:
             self._stream = None
             self._counters.record_stream(stream)
-            overdue, self._overdue = self._overdue, False
         stream.close()
-        return overdue
 
     def _event(self, event: WatchEvent, stream: WatchStream) -> bool:
         """Handle one watch event in the way that `ReflectorCore` chooses. Return False if the watch is now unusable."""

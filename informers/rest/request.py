@@ -15,6 +15,7 @@ from urllib.parse import quote
 
 import msgspec
 
+from informers.doubt import Doubt
 from informers.errors import ScopeError
 from informers.key import ObjectKey
 from informers.list_watch import Outage, WatchListSupport, WatchStream
@@ -166,6 +167,8 @@ class Backend(Protocol):
 
     outage: Outage
     """Coordinates the reconnection attempts of all informers that read from this server."""
+    doubt: Doubt
+    """Replaces the connections of the client and of its informers after a timeout."""
 
     @property
     def server(self) -> str:

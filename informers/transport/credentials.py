@@ -139,6 +139,10 @@ class Credentials:
             _log.warning("cannot reload the client configuration, using the old one: %s", message)
         self._logged = message
 
+    def drop_idle_connections(self) -> None:
+        """See `Pool.drop_idle`."""
+        self._endpoint.pool.drop_idle()
+
     def close(self) -> None:
         """Close the connections."""
         self._endpoint.pool.close()

@@ -85,12 +85,15 @@ class Pool:
         old, self._idle = self._idle, _IdleConnections()
         old.close()
 
+    def drop_idle_for_urgent(self) -> None:
+        """Use new connections for urgent requests."""
+        old, self._idle_for_urgent = self._idle_for_urgent, _IdleConnections()
+        old.close()
+
     def reset(self) -> None:
         """Use new connections from now on. A connection that is in use is closed when its request ends."""
-        old = self._idle, self._idle_for_urgent
-        self._idle, self._idle_for_urgent = _IdleConnections(), _IdleConnections()
-        for idle in old:
-            idle.close()
+        self.drop_idle()
+        self.drop_idle_for_urgent()
 
     def close(self) -> None:
         """Close the idle connections now, and the others when their requests end."""

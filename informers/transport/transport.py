@@ -12,7 +12,8 @@ Redirects are not followed. A request is retried in three cases:
   repeated on a new connection. A write is not repeated, because the server might have processed it.
 
 Each attempt is reported to the callback `on_request`. A network or TLS failure becomes a `TransportError`, which names
-the address and says whether a write may have taken effect (see `error_mapping.py`).
+the address and says whether a write may have taken effect (see `error_mapping.py`). A timeout also replaces the client's
+other connections (see `informers/doubt.py`).
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ from urllib.parse import urlencode
 
 import msgspec
 
+from informers.doubt import Doubt
 from informers.errors import (
     ApiError,
     ClientClosed,
@@ -142,6 +144,7 @@ class Transport:
         self._on_request = on_request
         self._on_warning = warning_logger() if on_warning is None else on_warning
         self._clock = clock or MonotonicClock()
+        self.doubt = Doubt(self._credentials.drop_idle_connections, self._clock)
         self._bucket: BucketRateLimiter | None = None
         if qps is not None:
             burst = max(1, int(qps * 2)) if burst is None else burst
@@ -216,14 +219,24 @@ class Transport:
         return found
 
     def failure(self, raised: Exception, exchange: Exchange, call: Call) -> InformersError:
-        """Translate `raised`, the exception that ended a request, into the error to raise to the caller."""
+        """Translate `raised`, the exception that ended a request, into the error to raise to the caller.
+
+        If the request has timed out, this method also puts the other connections in doubt.
+        """
         if self._closed:
             return ClientClosed(f"the client of {self.server} was closed during {call.method} {call.path}")
-        return translate(raised, exchange, self.server, call.verb, call.resource, call.key, is_write=call.is_write)
+        error = translate(raised, exchange, self.server, call.verb, call.resource, call.key, is_write=call.is_write)
+        if isinstance(error, RequestTimeout):
+            # A leader tests its connection with each renewal of the Lease, and a new connection might lead to the hung
+            # server. So the connections of urgent requests are replaced only if an urgent request has timed out.
+            if is_urgent():
+                self._credentials.endpoint.pool.drop_idle_for_urgent()
+            self.doubt.on_timeout()
+        return error
 
     def drop_idle_connections(self) -> None:
         """Use new connections for the next requests. Urgent requests, such as Lease renewals, are not affected."""
-        self._credentials.endpoint.pool.drop_idle()
+        self._credentials.drop_idle_connections()
 
     def close(self) -> None:
         """Abort all requests in flight, which then raise ClientClosed, and close the connections. Idempotent."""
