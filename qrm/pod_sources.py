@@ -21,6 +21,11 @@ _PAGE_SIZE = 20
 The number is small because a whole page of pods is in memory at once, before the agent can remove the unused fields.
 A page must fit into the agent's memory, even if each pod is as large as the API server allows.
 """
+_WATCH_TIMEOUT = 120.0
+"""The longest duration of a watch, in seconds.
+
+The agent runs on every node. With the default of 15 seconds, 5,000 nodes would send 400 requests per second.
+"""
 
 
 class PodSource(Protocol):
@@ -55,9 +60,8 @@ class ApiPods:
         source = client.resource(POD).list_watch(field_selector=f"spec.nodeName={node}")
         self._node = node
         self._ceilings = ceilings
-        self._informer = SharedInformer(
-            TrimmedPods(source), name=f"pods on {node}", reflector_config=ReflectorConfig(page_size=_PAGE_SIZE)
-        )
+        config = ReflectorConfig(page_size=_PAGE_SIZE, watch_timeout=_WATCH_TIMEOUT)
+        self._informer = SharedInformer(TrimmedPods(source), name=f"pods on {node}", reflector_config=config)
 
     def start(self, changed: Callable[[], object]) -> None:
         """See `PodSource.start`. Ignores changes that do not matter for priorities."""

@@ -5,15 +5,18 @@ from __future__ import annotations
 import queue
 from collections.abc import Iterator
 from typing import Any
+from urllib.parse import parse_qs
 
 import pytest
 
+from informers import Client, RequestTrace
 from informers.errors import ConnectionRefused
 from pysedna.testing import FakeClient
 from qrm import QrmError
 from qrm.pod_sources import ApiPods
 from qrm.qos import ENHANCEMENT_KEY
 from tests.support import objects
+from tests.support.cluster import Cluster
 from tests.support.waiting import TIMEOUT, eventually
 
 
@@ -102,3 +105,14 @@ def test_large_pods_are_not_kept_whether_they_are_listed_or_watched(client: Fake
         assert sum("expected at most 2048 characters" in each.problem for each in source.pods()) == 2
     finally:
         source.stop()
+
+
+def test_the_agent_renews_its_watch_seldom_because_it_runs_on_every_node(cluster: Cluster) -> None:
+    requests: queue.Queue[RequestTrace] = queue.Queue()
+    with Client.from_kubeconfig(cluster.kubeconfig, on_request=requests.put) as client:
+        source = ApiPods(client, "here")
+        source.start(lambda: None)
+        while (request := requests.get(timeout=TIMEOUT)).verb != "watch":
+            pass
+        source.stop()
+    assert 80 <= int(parse_qs(request.url)["timeoutSeconds"][0]) <= 120
