@@ -276,6 +276,19 @@ def test_a_watch_ends_when_its_time_is_up_on_the_clock_given():
     thread.join()
 
 
+@pytest.mark.parametrize("allow_bookmarks", [True, False])
+def test_a_watch_gets_a_bookmark_before_its_time_is_up_as_on_a_real_server(allow_bookmarks):
+    clock = FakeClock()
+    client = FakeClient(clock=clock)
+    secrets = client.resource("v1", "Secret")
+    listed = secrets.list().resource_version
+    stream = secrets.watch(resource_version=listed, timeout_seconds=30, allow_bookmarks=allow_bookmarks)
+    version = client.resource("v1", "Pod").create(POD).resource_version
+    clock.advance(30)
+    events = [(event.type, event.object.resource_version) for event in stream]
+    assert events == [("BOOKMARK", version)] * allow_bookmarks
+
+
 def test_a_watch_is_closed_from_another_thread():
     pods = FakeClient().resource("v1", "Pod")
     stream = pods.watch(allow_bookmarks=False)

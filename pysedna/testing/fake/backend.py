@@ -258,6 +258,7 @@ class FakeBackend:
                 view=view,
                 clock=self._clock,
                 seconds=seconds,
+                allows_bookmarks=api_request.allows_bookmarks,
                 closed=self._streams.discard,
             )
             self._streams.add(stream)
@@ -368,7 +369,7 @@ class FakeBackend:
 
 
 class FakeStream(WatchStream):
-    """A watch stream that waits for events in the store. Like a real watch, it ends after `seconds`."""
+    """A watch stream that waits for events in the store. Like a real watch, it ends with a bookmark after `seconds`."""
 
     def __init__(
         self,
@@ -379,6 +380,7 @@ class FakeStream(WatchStream):
         view: View,
         clock: Clock,
         seconds: float | None,
+        allows_bookmarks: bool,
         closed: Callable[[FakeStream], None],
     ) -> None:
         self._condition = condition
@@ -387,6 +389,7 @@ class FakeStream(WatchStream):
         self._view = view
         self._clock = clock
         self._until = None if seconds is None else clock.now() + seconds
+        self._allows_bookmarks = allows_bookmarks
         self._on_closed = closed
         self._ready: deque[WatchItem] = deque()
         self._ended = False
@@ -421,6 +424,8 @@ class FakeStream(WatchStream):
                     break
                 left = None if self._until is None else self._until - self._clock.now()
                 if left is not None and left <= 0:
+                    if self._allows_bookmarks:
+                        self._ready.append(self._watch.bookmark())
                     self.end(None)
                 elif not self._ready:
                     self._clock.wait(self._condition, left)
