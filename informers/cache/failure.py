@@ -77,7 +77,7 @@ class Failure:
     @property
     def log_level(self) -> int:
         """The log level: INFO for failures that are normal for a watch, otherwise WARNING."""
-        quiet = (FailureKind.EXPIRED, FailureKind.SHORT, FailureKind.SILENT, FailureKind.CONNECTION)
+        quiet = (FailureKind.EXPIRED, FailureKind.SHORT, FailureKind.CONNECTION)
         return logging.INFO if self.kind in quiet else logging.WARNING
 
 

@@ -325,7 +325,10 @@ class Reflector:
             elif failure is not before and not self._stopped:
                 self._notify()
                 if not self._stopped:  # the `on_change` callback may have stopped this reflector to replace it
-                    self._counters.record_failure(self._clock.now(), failure)
+                    now = self._clock.now()
+                    self._counters.record_failure(
+                        now, failure, has_cache=self.listed, is_stale=self._core.is_stale(now)
+                    )
 
     def _step(self) -> None:
         if not self._watch_list_support.work:
@@ -563,14 +566,14 @@ class Reflector:
     def _hold(self, stream: WatchStream) -> None:
         with self._condition:
             self._core.on_open(self._clock.now())
-            if self._core.failure is None:
-                self._counters.failing_since = None
             self._stream = stream
             self._overdue = self._doubted = False
             unwanted = self._stopped or self._catch_up_due
             self._condition.notify_all()  # tell the thread that closes silent watches about the new watch's deadline
         if unwanted:  # `stop` or `catch_up` was called while the stream was being opened
             stream.close()
+        elif self._core.phase is Phase.WATCHING:
+            self._counters.record_watching()
 
     def _release(self, stream: WatchStream) -> None:
         with self._condition:
@@ -596,7 +599,9 @@ class Reflector:
             self._collect(kind, obj)
         elif verdict is Reaction.SNAPSHOT:
             self._kept |= set(stream.unreadable_keys)  # undecodable objects still exist, so the sink must keep them
-            return self._fill(obj.resource_version)
+            if not self._fill(obj.resource_version):
+                return False
+            self._counters.record_watching()
         elif verdict is Reaction.BOOKMARK:
             self._notify()
         return verdict is not Reaction.STALE

@@ -194,6 +194,10 @@ class ReflectorCore:
         """When the server last confirmed that the reflector's objects are up to date; None before the first list."""
         return self._last_activity if self.phase is Phase.WATCHING else self._current_at
 
+    def is_stale(self, now: float) -> bool:
+        """Return whether the server has not confirmed the reflector's objects for longer than one watch lasts."""
+        return self.current_at is not None and now - self.current_at >= self._config.watch_timeout
+
     # ---- requests
 
     def next(self, now: float) -> Step:
@@ -263,7 +267,7 @@ class ReflectorCore:
         self._outage.over()
         requested = self._requested
         assert isinstance(requested, RequestList)
-        if self._is_stale(requested, resource_version):
+        if self._is_outdated(requested, resource_version):
             self._reject_stale(now, resource_version)
             return Reaction.STALE
         if continue_ and continue_ == requested.continue_:
@@ -281,7 +285,7 @@ class ReflectorCore:
         self.phase = Phase.WATCHING
         return Reaction.SNAPSHOT
 
-    def _is_stale(self, requested: RequestList | RequestWatch, version: str) -> bool:
+    def _is_outdated(self, requested: RequestList | RequestWatch, version: str) -> bool:
         if not version and self._listed_version:
             return True  # earlier lists had a resourceVersion, so a list without one is not from the same API server
         return requested.resource_version != _CONSISTENT and is_older(version, self.version)
@@ -395,7 +399,7 @@ class ReflectorCore:
         requested = self._requested
         assert isinstance(requested, RequestWatch)
         self._collecting = False
-        if self._is_stale(requested, version):
+        if self._is_outdated(requested, version):
             self._reject_stale(now, version)
             self.phase = Phase.LISTING
             return Reaction.STALE
@@ -432,7 +436,7 @@ class ReflectorCore:
         if isinstance(self._requested, RequestWatch) and self._requested.send_initial_events:
             return  # the server has missed no deadline; see `deadline`
         quiet = now - self._last_activity
-        self.failure = Failure(FailureKind.SILENT, f"nothing received on the watch for {quiet:.0f} s; reconnecting")
+        self.failure = Failure(FailureKind.SILENT, f"nothing received on the watch for {quiet:.0f} s")
 
     @property
     def may_interrupt(self) -> bool:

@@ -113,6 +113,7 @@ class ReflectorCounters:
         self._name = name
         self._log = log
         self._logged = ("", 0.0)
+        self._has_warned = False  # whether the log says that the cache may be stale
 
     def record_unreadable(self, key: object | None) -> None:
         """Record a list item that could not be decoded. `key` is the item's key, or None if the key is unreadable."""
@@ -137,15 +138,30 @@ class ReflectorCounters:
         self.counts["sink_errors"] += 1
         self._log.error("%s: the sink raised an exception for %s", self._name, what, exc_info=error)
 
-    def record_failure(self, now: float, failure: Failure) -> None:
-        """Record and log a failed request. The same message is logged at most once per minute."""
+    def record_failure(self, now: float, failure: Failure, *, has_cache: bool, is_stale: bool) -> None:
+        """Record and log a failed request. The same message is logged at most once per minute.
+
+        :param has_cache: whether a list has succeeded earlier
+        :param is_stale: whether the last sign of life is so old that even an ordinary failure deserves a warning
+        """
         self.counts["failures"] += 1
-        self.last_error = failure.message
+        self.last_error = message = failure.message
         if self.failing_since is None:
             self.failing_since = now
-        message, at = self._logged
-        if failure.message == message and now - at < _REPEAT_LOG:
-            self._log.debug("%s: %s", self._name, failure.message)
-            return
-        self._logged = (failure.message, now)
-        self._log.log(failure.log_level, "%s: %s", self._name, failure.message)
+        level = logging.WARNING if is_stale else failure.log_level
+        if has_cache and level == logging.WARNING:
+            message += "; the cache may be stale"
+            self._has_warned = True
+        last_message, at = self._logged
+        if message == last_message and now - at < _REPEAT_LOG:
+            level = logging.DEBUG
+        else:
+            self._logged = (message, now)
+        self._log.log(level, "%s: %s", self._name, message)
+
+    def record_watching(self) -> None:
+        """Record that the cache is complete and its watch is open. If a warning has said otherwise, log that."""
+        self.failing_since = None
+        if self._has_warned:
+            self._has_warned, self._logged = False, ("", 0.0)
+            self._log.info("%s: the cache is up to date again", self._name)

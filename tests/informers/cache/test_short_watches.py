@@ -80,7 +80,7 @@ def test_a_watch_that_has_timed_out_is_resumed_at_once_and_is_a_failure_until_th
     core.on_error(15, RequestTimeout("timed out while reading the response"))
     assert core.next(15) == RequestWatch("11", 10, False, None)
     assert core.failure.kind is FailureKind.SILENT
-    assert core.failure.message == "nothing received on the watch for 7 s; reconnecting"
+    assert core.failure.message == "nothing received on the watch for 7 s"
     core.on_open(16)
     assert core.failure is None
 
