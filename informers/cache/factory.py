@@ -247,14 +247,16 @@ class SharedInformerFactory:
             informer.catch_up()
         return not unconfirmed
 
-    def wait_for_sync(self, timeout: float | None = None) -> None:
-        """Wait until all informers created so far have synced.
+    @checked
+    def wait_for_sync(self, timeout: float | None = None, *, fail_fast: bool = False) -> None:
+        """Wait until all informers created so far have synced. After `catch_up`, wait until they have caught up.
 
         :param timeout: seconds to wait in total; None for no limit
+        :param fail_fast: stop waiting if an error occurs that someone has to fix; see `SharedInformer.wait_for_sync`
         :raises SyncError: an informer has not synced. The message names each such informer and the reason. The error
             is a `SyncTimeout` if the timeout was the only cause.
         """
-        wait_for_sync(*self.informers(), timeout=timeout)
+        wait_for_sync(*self.informers(), timeout=timeout, fail_fast=fail_fast)
 
     @checked
     def stop(self, timeout: float | None = None) -> bool:

@@ -147,11 +147,15 @@ class Registration:
 
     :param delivery: the internal object that queues and delivers the handler's events
     :param on_remove: tells the informer that `remove` was called
+    :param check_informer: raises `SyncError` if the informer has an error that someone has to fix
     """
 
-    def __init__(self, delivery: Delivery, on_remove: Callable[[Delivery], None]) -> None:
+    def __init__(
+        self, delivery: Delivery, on_remove: Callable[[Delivery], None], check_informer: Callable[[], None]
+    ) -> None:
         self._delivery = delivery
         self._on_remove = on_remove
+        self._check_informer = check_informer
         self.name = delivery.name
         """The name of the handler in logs, metrics and errors."""
 
@@ -159,14 +163,16 @@ class Registration:
         """Return whether the informer has synced and this handler has processed all initial events."""
         return self._delivery.has_synced()
 
-    def wait_for_sync(self, timeout: float | None = None) -> None:
+    @checked
+    def wait_for_sync(self, timeout: float | None = None, *, fail_fast: bool = False) -> None:
         """Wait until `has_synced` returns True.
 
         :param timeout: seconds to wait in total; None for no limit
+        :param fail_fast: stop waiting if an error occurs that someone has to fix; see `SharedInformer.wait_for_sync`
         :raises SyncTimeout: the time ran out
-        :raises SyncError: the handler was removed, or the informer stopped
+        :raises SyncError: the handler was removed, the informer stopped, or `fail_fast` has ended the wait
         """
-        self._delivery.wait_for_sync(timeout)
+        self._delivery.wait_for_sync(timeout, self._check_informer if fail_fast else lambda: None)
 
     @checked
     def remove(self, wait: bool = False) -> None:
@@ -230,13 +236,14 @@ class Delivery:
         """Return whether the informer has synced and this handler has processed all initial events."""
         return self._synced
 
-    def wait_for_sync(self, timeout: float | None) -> None:
-        """See `Registration.wait_for_sync`."""
+    def wait_for_sync(self, timeout: float | None, check: Callable[[], None]) -> None:
+        """See `Registration.wait_for_sync`. `check` may raise to end the wait, and is called again after `wake`."""
         with self._condition:
             deadline = Deadline(timeout, self._clock)
             while not self._synced:
                 if self._stop_reason:
                     raise SyncError(f"handler {self.name} did not sync: {self._stop_reason}")
+                check()
                 left = deadline.left()
                 if left == 0:
                     reason = f"{len(self._pending) + self._in_flight} events are pending"
@@ -269,6 +276,11 @@ class Delivery:
                 self._pending.extend(batch)
                 self._has_gap |= self._pending.coalesced != coalesced
                 self._condition.notify_all()
+
+    def wake(self) -> None:
+        """Make the callers of `wait_for_sync` check the informer again."""
+        with self._condition:
+            self._condition.notify_all()
 
     def mark_gap(self) -> None:
         """Record that the handler may have missed changes, so that the handler's `on_gap` callback is called."""

@@ -485,10 +485,10 @@ class ReflectorCore:
         if not self._received and not was_renewed:
             self._relist(now, failure or Failure(FailureKind.SHORT, "the watch ended immediately without any event"))
             return
-        # The watch ended quickly. But it has delivered events, or the previous watch has lasted its full time. Both show
-        # that the server accepts our resourceVersion, so no new list is needed. To avoid reconnecting in a tight loop,
-        # wait before the next watch in two cases: the resourceVersion has not advanced, or more than three watches in a
-        # row ended quickly.
+        # The watch ended quickly. But it has delivered events, or the previous watch has lasted its full time. Both
+        # show that the server accepts our resourceVersion, so no new list is needed. To avoid reconnecting in a tight
+        # loop, wait before the next watch in two cases: the resourceVersion has not advanced, or more than three
+        # watches in a row ended quickly.
         self._short_watches += 1
         if self.version == self._opened_version or self._short_watches > 3:
             self._pause(now, failure or Failure(FailureKind.SHORT, "the watch ended almost immediately"))

@@ -292,7 +292,7 @@ class SharedInformer:
             # Wake the thread that waits on the delta queue, so that it takes the new handler's resync time into account
             # when it decides how long to wait.
             self._fifo.interrupt()
-        return Registration(delivery, self._forget_handler)
+        return Registration(delivery, self._forget_handler, self._raise_permanent_failure)
 
     def _forget_handler(self, delivery: Delivery) -> None:
         with self._lock:
@@ -495,9 +495,8 @@ class SharedInformer:
         deadline = Deadline(timeout, self._clock)
 
         def done() -> bool:
-            failure = self._permanent_failure() if fail_fast and not self.is_current() else None
-            if failure:
-                raise SyncError(f"{self.name} cannot sync: {failure}", failure)
+            if fail_fast:
+                self._raise_permanent_failure()
             return self.is_current()
 
         while True:
@@ -613,13 +612,16 @@ class SharedInformer:
             raise ValueError(f"{key} is outside the namespaces of this informer ({watched})")
         return sink
 
-    def _permanent_failure(self) -> str:
+    def _raise_permanent_failure(self) -> None:
+        """Raise `SyncError` if the cache cannot become current until someone fixes an error."""
         # Ignore the failure of a reflector that has completed its list, unless `catch_up` is waiting for that
         # reflector. The listed objects are already queued, so the cache will sync even if the reflector's watch fails.
         failures = [each.failure for name, each in self._reflectors.items() if not each.listed or name in self._behind]
         permanent = [failure for failure in failures if failure is not None and failure.kind.is_permanent]
         handled = FailureKind.SCOPE if self._cluster_source is not None else None
-        return "; ".join(failure.message for failure in permanent if failure.kind is not handled)
+        reason = "; ".join(failure.message for failure in permanent if failure.kind is not handled)
+        if reason and not self.is_current():
+            raise SyncError(f"{self.name} cannot sync: {reason}", reason)
 
     def _sync_reason(self) -> str:
         if not self._running:
@@ -687,6 +689,9 @@ class SharedInformer:
             return
         if reflector.failure is not None and reflector.failure.kind is FailureKind.SCOPE:
             self._use_cluster_source()
+        if reflector.failure is not None and not self._synced:
+            for delivery in self._all_deliveries():
+                delivery.wake()
         # The reflector calls this method only after it has queued all changes up to its resourceVersion.
         sink.version = reflector.resource_version
         self._check_synced()

@@ -15,6 +15,7 @@ _log = logging.getLogger(__name__)
 
 LOG_INTERVAL = 10.0
 """Seconds between log messages while waiting for a cache to sync."""
+_TURN = 0.25  # seconds for which one informer is awaited before the other informers are checked for errors
 
 
 class Syncing(Protocol):
@@ -23,36 +24,35 @@ class Syncing(Protocol):
     name: str
 
     def has_synced(self) -> bool: ...
-    def wait_for_sync(self, timeout: float | None = None) -> None: ...
+    def wait_for_sync(self, timeout: float | None = None, *, fail_fast: bool = False) -> None: ...
 
 
 @checked
-def wait_for_sync(*informers: Syncing, timeout: float | None = None) -> None:
+def wait_for_sync(*informers: Syncing, timeout: float | None = None, fail_fast: bool = False) -> None:
     """Wait until all informers have synced, like client-go's ``WaitForCacheSync``.
 
     Every ten seconds, the informers that have not synced yet are logged.
 
     :param informers: informers, or registrations of handlers
     :param timeout: seconds to wait in total; None for no limit
+    :param fail_fast: stop waiting if an error occurs that someone has to fix; see `SharedInformer.wait_for_sync`
     :raises SyncError: an informer has not synced. The message names each such informer and the reason. The error is a
         `SyncTimeout` if the timeout was the only cause.
     """
-    deadline = Deadline(timeout)
+    deadline, since_warning = Deadline(timeout), 0.0
     missing: Sequence[Syncing] = informers
     while True:
         left = deadline.left()
-        failures = _wait_for_all(missing, LOG_INTERVAL if left is None else min(left, LOG_INTERVAL))
+        failures = _wait_for_all(missing, _TURN if left is None else min(left, _TURN), fail_fast=fail_fast)
         missing = [informer for informer, _ in failures]
         if not failures:
             return
-        if any(not isinstance(error, SyncTimeout) for _, error in failures) or (
-            left is not None and left <= LOG_INTERVAL
-        ):
+        if any(not isinstance(error, SyncTimeout) for _, error in failures) or (left is not None and left <= _TURN):
             raise _combine_errors([error for _, error in failures], missing, timeout)
-        _log.warning(
-            "still waiting for caches to sync: %s",
-            by_reason((informer.name, error.reason) for informer, error in failures),
-        )
+        if (since_warning := since_warning + _TURN) >= LOG_INTERVAL:
+            since_warning = 0.0
+            reasons = by_reason((informer.name, error.reason) for informer, error in failures)
+            _log.warning("still waiting for caches to sync: %s", reasons)
 
 
 def by_reason(failures: Iterable[tuple[str, str]]) -> str:
@@ -63,13 +63,13 @@ def by_reason(failures: Iterable[tuple[str, str]]) -> str:
     return "; ".join(f"{', '.join(group)}: {reason}" for reason, group in names.items())
 
 
-def _wait_for_all(informers: Sequence[Syncing], timeout: float) -> list[tuple[Syncing, SyncError]]:
+def _wait_for_all(informers: Sequence[Syncing], timeout: float, *, fail_fast: bool) -> list[tuple[Syncing, SyncError]]:
     """Wait up to `timeout` seconds in total for all informers. Return each unsynced informer with its error."""
     deadline = Deadline(timeout)
     failures: list[tuple[Syncing, SyncError]] = []
     for informer in informers:
         try:
-            informer.wait_for_sync(deadline.left())
+            informer.wait_for_sync(deadline.left(), fail_fast=fail_fast)
         except SyncError as error:
             failures.append((informer, error))
             if not isinstance(error, SyncTimeout):
@@ -82,11 +82,12 @@ def _wait_for_all(informers: Sequence[Syncing], timeout: float) -> list[tuple[Sy
 def _combine_errors(failures: Sequence[SyncError], informers: Sequence[Syncing], timeout: float | None) -> SyncError:
     if len(failures) == 1 and not isinstance(failures[0], SyncTimeout):
         return failures[0]
+    kind = SyncTimeout if all(isinstance(error, SyncTimeout) for error in failures) else SyncError
+    outcome = f"did not sync within {timeout:g} s" if kind is SyncTimeout else "has not synced yet"
     texts = [
-        f"{informer.name} did not sync within {timeout:g} s: {error.reason}" if timeout and error.reason else str(error)
+        f"{informer.name} {outcome}: {error.reason}" if isinstance(error, SyncTimeout) else str(error)
         for informer, error in zip(informers, failures, strict=True)
     ]
-    kind = SyncTimeout if all(isinstance(error, SyncTimeout) for error in failures) else SyncError
     return kind("; ".join(texts), "; ".join(error.reason for error in failures if error.reason))
 
 

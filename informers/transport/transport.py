@@ -12,8 +12,8 @@ Redirects are not followed. A request is retried in three cases:
   repeated on a new connection. A write is not repeated, because the server might have processed it.
 
 Each attempt is reported to the callback `on_request`. A network or TLS failure becomes a `TransportError`, which names
-the address and says whether a write may have taken effect (see `error_mapping.py`). A timeout also replaces the client's
-other connections (see `informers/doubt.py`).
+the address and says whether a write may have taken effect (see `error_mapping.py`). A timeout also replaces the
+client's other connections (see `informers/doubt.py`).
 """
 
 from __future__ import annotations
