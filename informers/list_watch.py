@@ -245,6 +245,9 @@ class ListWatch(Protocol):
         """Return a source for the same objects that can be interrupted without affecting other users of this source."""
         return self
 
+    def drop_idle_connections(self) -> None:
+        """Use new connections for the next requests. Does not block. The default implementation does nothing."""
+
     def interrupt(self) -> None:
         """Abort the requests in flight and make later requests fail.
 

@@ -102,6 +102,10 @@ class TrimmedPods(ListWatch):
         """See `ListWatch.for_one_reader`."""
         return TrimmedPods(self._source.for_one_reader())
 
+    def drop_idle_connections(self) -> None:
+        """See `ListWatch.drop_idle_connections`."""
+        self._source.drop_idle_connections()
+
     def interrupt(self) -> None:
         """See `ListWatch.interrupt`."""
         self._source.interrupt()

@@ -167,10 +167,13 @@ class Reflector:
     def catch_up(self) -> None:
         """Bring the sink up to date with the source. Does not block.
 
-        The watch or request in progress is aborted, because its connection might be dead without having been closed.
+        Any connection might be dead without having been closed. So the watch or request in progress is aborted, and the
+        client's idle connections are dropped.
+
         Once the sink is up to date, the property `listed_as_of` is later than the time at which `catch_up` was called.
         This method has no effect on a reflector that is run by calling `step` instead of `start`.
         """
+        self._shared_source.drop_idle_connections()
         with self._condition:
             if self._stopped:
                 return

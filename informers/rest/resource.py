@@ -366,6 +366,7 @@ class Resource(Generic[ModelT]):
             outage=self._backend.outage,
             doubt=self._backend.doubt,
             cancel_scope=self._backend.cancel_scope,
+            drop_idle_connections=self._backend.drop_idle_connections,
         )
 
     @checked

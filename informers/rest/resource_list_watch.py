@@ -35,6 +35,7 @@ class ResourceListWatch(ListWatch):
     :param open_watch: `Resource.watch`, with the namespace and selectors already bound
     :param known_info: returns the discovery information about the resource, or None before the first request
     :param cancel_scope: lets a `Cancellation` abort the requests of the calling thread; see `Backend.cancel_scope`
+    :param drop_idle_connections: see `Backend.drop_idle_connections`
     """
 
     def __init__(
@@ -49,6 +50,7 @@ class ResourceListWatch(ListWatch):
         doubt: Doubt,
         compress: Compress | None,
         cancel_scope: Callable[[Cancellation], AbstractContextManager[None]],
+        drop_idle_connections: Callable[[], None],
     ) -> None:
         self.description = description
         self.watch_list_support = watch_list_support
@@ -59,6 +61,7 @@ class ResourceListWatch(ListWatch):
         self._read = read
         self._open_watch = open_watch
         self._cancel_scope = cancel_scope
+        self._drop_idle_connections = drop_idle_connections
         self._cancellation = Cancellation(_PACE)
 
     def is_namespaced(self) -> bool | None:
@@ -71,6 +74,10 @@ class ResourceListWatch(ListWatch):
         source = copy.copy(self)
         source._cancellation = Cancellation(_PACE)
         return source
+
+    def drop_idle_connections(self) -> None:
+        """See `ListWatch.drop_idle_connections`."""
+        self._drop_idle_connections()
 
     def interrupt(self) -> None:
         """Abort the requests in flight and make later requests fail. Open watches must be closed separately."""

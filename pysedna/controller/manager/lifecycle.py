@@ -227,8 +227,7 @@ class Lifecycle:
 
     def _catch_up(self) -> None:
         # This replica has just been elected. While it was on standby, its connections may have died unnoticed, leaving
-        # the caches stale. Close the idle connections first, so that the caches catch up over new connections.
-        self._client.drop_idle_connections()
+        # the caches stale.
         self._informers.catch_up()
         self._start_monitor()
 
