@@ -30,7 +30,7 @@ from pysedna.cli.switch_interval import adjusting_switch_interval
 from pysedna.cli.trace_export import export_traces
 
 if TYPE_CHECKING:
-    from informers import Client, ObjectKey
+    from informers import Client, ObjectKey, ReflectorConfig
     from leaderelection import Config
     from pysedna.controller import Manager
 
@@ -62,6 +62,13 @@ _OPTIONS = (
         metavar="NUMBER",
         show_default="twice --qps",
         help="With --qps: requests that may be sent at once.",
+    ),
+    click.option(
+        "--watch-timeout",
+        type=float,
+        default=15.0,
+        metavar="SECONDS",
+        help="Longest duration of a watch. A longer watch needs fewer requests, but notices a hung API server later.",
     ),
     click.option(
         "--leader-elect/--no-leader-elect",
@@ -144,6 +151,7 @@ class ManagerOptions:
     namespaces: tuple[str, ...]
     qps: float | None
     burst: int | None
+    watch_timeout: float
     leader_elect: bool
     lease_name: str | None
     lease_namespace: str | None
@@ -165,6 +173,7 @@ class ManagerOptions:
             raise click.UsageError("--sharded needs the Lease and cannot be used with --no-leader-elect")
         if self.leader_elect:
             self._election_config()
+        self._reflector_config()
 
     def lease(self, client: Client) -> ObjectKey:
         """Return the namespace and name of the Lease that is used for leader election."""
@@ -194,6 +203,7 @@ class ManagerOptions:
                 namespaces=self.namespaces or None,
                 leader_election=election,
                 http=self.http or None,
+                reflector_config=self._reflector_config(),
             )
             setup(manager)
             # Start exporting traces only after `setup`, because `setup` may configure its own exporter.
@@ -202,6 +212,14 @@ class ManagerOptions:
                     manager.run()
                 except (LeadershipLost, ShutdownTimeout) as error:
                     exit_at_once(error)
+
+    def _reflector_config(self) -> ReflectorConfig:
+        from informers import ReflectorConfig
+
+        try:
+            return ReflectorConfig(watch_timeout=self.watch_timeout)
+        except ValueError as error:
+            raise click.UsageError(str(error).replace("watch_timeout", "--watch-timeout")) from error
 
     def _election_config(self) -> Config:
         from leaderelection import Config, ElectionConfigError

@@ -159,6 +159,7 @@ def test_an_unknown_controller_is_refused_with_the_available_names() -> None:
         ("--lease-namespace", "Kube"),
         ("--lease-duration", "nan"),
         ("--renew-deadline", "-1"),
+        ("--watch-timeout", "1"),
         ("--local-controller-server", "localhost:9100"),
     ],
 )

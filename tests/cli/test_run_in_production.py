@@ -105,6 +105,21 @@ def test_the_base_install_elects_a_leader_and_logs_json(cluster, namespace, argu
     assert "trace_id" not in failure
 
 
+def test_the_duration_of_watches_can_be_set(arguments):
+    report = """
+import sys
+from informers.rest.http_backend import HttpBackend
+watch = HttpBackend.watch
+def report(backend, request, *arguments, **options):
+    sys.stderr.write(f"watching {request.info.kind} for {request.query['timeoutSeconds']}\\n")
+    return watch(backend, request, *arguments, **options)
+HttpBackend.watch = report
+"""
+    with running([*arguments, "--watch-timeout=300"], before=report) as log:
+        (line,) = lines_with(log, "watching Secret")
+    assert 200 <= int(line.split()[-1]) <= 300
+
+
 def test_without_an_endpoint_opentelemetry_is_not_imported(arguments):
     check = "import atexit, os, sys; atexit.register(lambda: 'opentelemetry' in sys.modules and os._exit(1))"
     with running(arguments, before=check) as log:
