@@ -23,6 +23,7 @@ With a `ShardElector`, all replicas work at the same time, each on its own share
 
 from __future__ import annotations
 
+from leaderelection.caches import Cache
 from leaderelection.config import Config
 from leaderelection.core import FencingToken, Patch, Record, Version
 from leaderelection.elector import LeaderElector
@@ -50,6 +51,7 @@ __all__ = [
     "Ability",
     "AlreadyRunning",
     "Assignment",
+    "Cache",
     "Changes",
     "Config",
     "ElectionConfigError",

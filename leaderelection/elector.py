@@ -18,12 +18,13 @@ import math
 import random
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import closing, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
 
 from informers.support import checked
+from leaderelection.caches import Cache, catch_up
 from leaderelection.clock import WAKE_INTERVAL, BootClock
 from leaderelection.config import Config
 from leaderelection.core import ElectorCore, Record, Write
@@ -83,6 +84,10 @@ class LeaderElector:
         the host name followed by random digits
     :param config: lease duration, renew deadline and retry period; by default 15, 10 and 2 seconds
     :param on_started_leading: the worker; called once per term
+    :param caches: the informer factories or informers that the worker reads. Their watches might have stalled while
+        this process was a candidate, so the worker starts only when they have caught up with the server. If a cache has
+        an error that someone has to fix, such as a missing permission, `run` releases the lock and raises
+        `WorkerFailed`
     :param on_stopped_leading: called once per term, after the worker has returned and before the lock is released
     :param on_new_leader: called once per term with the identity of the leader, even if the leader is this process
     :param on_event: called with each `ElectionEvent`
@@ -107,6 +112,7 @@ class LeaderElector:
         config: Config = Config(),  # noqa: B008 - immutable
         *,
         on_started_leading: Callable[[Leadership], None],
+        caches: Sequence[Cache] = (),
         on_stopped_leading: Callable[[], None] | None = None,
         on_new_leader: Callable[[str], None] | None = None,
         on_event: Callable[[ElectionEvent], None] | None = None,
@@ -127,6 +133,7 @@ class LeaderElector:
         self.name = name or str(lock)
         self._lock = lock
         self._on_started_leading = on_started_leading
+        self._caches = tuple(caches)
         self._on_stopped_leading = on_stopped_leading
         self._release_on_stop = release_on_stop
         self._worker_timeout = math.inf if worker_timeout is None else worker_timeout
@@ -215,7 +222,7 @@ class LeaderElector:
         `on_stopped_leading` is not called in that case.
 
         :param stop: an event that you can set from any thread to leave the election
-        :raises WorkerFailed: the worker raised an exception
+        :raises WorkerFailed: the worker raised an exception, or one of the `caches` cannot catch up
         :raises WorkerStuck: the worker did not return in time, or the worker of an earlier run is still running. The
             process should then exit, because nothing else can stop the worker
         :raises AlreadyRunning: `run` is already running on another thread
@@ -379,7 +386,8 @@ class LeaderElector:
 
     def _work(self, leadership: Leadership) -> None:
         try:
-            not_coroutine(self._on_started_leading(leadership), "on_started_leading")
+            if catch_up(self._caches, leadership.stop, self.name):
+                not_coroutine(self._on_started_leading(leadership), "on_started_leading")
         except BaseException as error:  # noqa: BLE001 - raised again by run
             _log.error("%s: the worker of term %s failed", self.name, leadership.number, exc_info=error)
             self._worker_error = error

@@ -6,7 +6,7 @@ ElectionError
 ├── NotLeading           this process must not act as the leader now (`Leadership.guard`)
 │   └── Superseded       a later leader has written the object (`fenced_update`)
 ├── NotRenewed           the worker still runs although its lease has expired (`LeaderElector.check`)
-├── WorkerFailed         the worker raised; its exception is the cause
+├── WorkerFailed         the worker raised, or its caches cannot catch up; that exception is the cause
 ├── WorkerStuck          the worker did not return in time after it was asked to stop
 └── LockError            the lock could not be read or written
     └── LockConflict     the write was rejected and not applied: the lock has changed or was deleted

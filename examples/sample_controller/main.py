@@ -42,6 +42,7 @@ def run(lease: str) -> None:
             identity=f"{socket.gethostname()}_{uuid.uuid4().hex[:8]}",
             name=NAME,
             on_started_leading=controller.run,
+            caches=[factory],  # a new leader first fetches the changes that its watches might have missed
             metrics=PrometheusElectorMetrics(REGISTRY),
         )
         elector.run(threading.Event())

@@ -33,7 +33,7 @@ log = logging.getLogger(__name__)
 
 
 class WebsiteController:
-    """Reconciles Websites. Wait until the factory has synced before you call `run`."""
+    """Reconciles Websites. Call `run` only when the caches of the factory are up to date."""
 
     def __init__(
         self, client: Client, factory: SharedInformerFactory, queue: WorkQueue[ObjectKey], recorder: EventRecorder

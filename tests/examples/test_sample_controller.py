@@ -83,6 +83,8 @@ def test_the_demo_restores_a_deleted_deployment_serves_metrics_and_stops_on_sigt
         deployments.wait_until(BLOG, lambda new: new is not None and new.uid != deleted.uid, TIMEOUT)
     for name in "workqueue_adds", "informer_synced", "leader_election_master", "rest_client_requests", "pysedna_events":
         assert f"\n{name}" in demo.metrics()
+    lists = re.findall(r"^reflector_lists_total.* (\S+)$", demo.metrics(), re.MULTILINE)
+    assert [float(count) >= 2 for count in lists] == [True, True], "a cache did not catch up after the election"
     demo.process.terminate()
     assert demo.process.wait(TIMEOUT) == 0
     assert "Traceback" not in demo.log.read_text()
