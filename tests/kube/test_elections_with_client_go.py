@@ -20,15 +20,15 @@ from typing import Any
 
 import pytest
 
+from examples.network_partition.candidate import Options
+from examples.network_partition.log import PATIENCE, Log, Reader
+from examples.network_partition.process import Process
 from informers import NotFoundError, ObjectKey
 from leaderelection import Config
 from pysedna.testing import ControlPlane, install_webhooks
 from pysedna.testing.control_plane.users import User
 from tests.kube.serving_certificate import serving_certificate
-from tests.leaderelection.election_runs.candidate import Options
 from tests.leaderelection.election_runs.judge import judge
-from tests.leaderelection.election_runs.log import PATIENCE, Log, Reader
-from tests.leaderelection.election_runs.process import Process
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow, pytest.mark.timeout(900)]  # the first build compiles client-go
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from examples.network_partition.network import Network
 from tests.leaderelection.election_runs.judge import judge
-from tests.leaderelection.election_runs.network import Network
 from tests.leaderelection.election_runs.play import CONFIG, Run, play_seeds
 from tests.leaderelection.election_runs.schedule import Fault, Kind
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from examples.network_partition.log import Entry
 from leaderelection import Config
 from tests.leaderelection.election_runs.judge import judge
-from tests.leaderelection.election_runs.log import Entry
 from tests.leaderelection.election_runs.schedule import SERVER_KINDS, generate
 
 CONFIG = Config(lease_duration=3, renew_deadline=2, retry_period=0.4)

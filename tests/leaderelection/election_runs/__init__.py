@@ -1,5 +1,5 @@
 """Elections of real processes under faults, and the judge of their logs.
 
-`schedule` draws the faults, `play` plays them to the programs `candidate` and `server` in the namespaces of `network`,
-and `judge` checks the log that they write.
+`schedule` draws the faults, `play` applies them to the processes and network namespaces of
+`examples.network_partition`, and `judge` checks the log that the processes write.
 """

@@ -11,7 +11,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.leaderelection.election_runs.network import Network
+from examples.network_partition.network import Network
 from tests.leaderelection.election_runs.play import play_seeds
 
 

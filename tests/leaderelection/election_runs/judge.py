@@ -11,8 +11,8 @@ import itertools
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
+from examples.network_partition.log import Entry
 from leaderelection import Config
-from tests.leaderelection.election_runs.log import Entry
 
 REACTION = 1.0
 """Seconds that the threads of a process may need to react, besides the stalls that it has measured."""

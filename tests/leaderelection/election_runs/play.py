@@ -14,15 +14,15 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
+from examples.network_partition.candidate import Options
+from examples.network_partition.log import Entry, Log, Reader
+from examples.network_partition.network import Network
+from examples.network_partition.process import Process
+from examples.network_partition.server import LEASE, PORT
 from leaderelection import Config
 from pysedna.testing.cluster.cluster import kubeconfig
-from tests.leaderelection.election_runs.candidate import Options
 from tests.leaderelection.election_runs.judge import judge
-from tests.leaderelection.election_runs.log import Entry, Log, Reader
-from tests.leaderelection.election_runs.network import Network
-from tests.leaderelection.election_runs.process import Process
 from tests.leaderelection.election_runs.schedule import Fault, Kind, generate
-from tests.leaderelection.election_runs.server import LEASE, PORT
 
 CONFIG = Config(lease_duration=3, renew_deadline=2, retry_period=0.4)
 SEATS = ("a", "b", "c")
@@ -125,7 +125,7 @@ class Run:
         command = [
             sys.executable,
             "-m",
-            "tests.leaderelection.election_runs.server",
+            "examples.network_partition.server",
             str(self._path),
             str(self._folder / "state"),
         ]

@@ -1,5 +1,5 @@
 // Command elector competes for a Lease with client-go's leader elector until its standard input ends. It writes the same
-// log as our own candidates (tests/leaderelection/election_runs/log.py), and acts until its context is cancelled.
+// log as our own candidates (examples/network_partition/log.py), and acts until its context is cancelled.
 package main
 
 import (

@@ -13,9 +13,9 @@ import time
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from examples.network_partition.log import Log, now
 from informers import Client
 from leaderelection import Config, LeaderElector, Leadership, LeaseLock, NotLeading
-from tests.leaderelection.election_runs.log import Log, now
 
 _ACT_INTERVAL = 0.02
 
@@ -32,7 +32,7 @@ class Options:
 
     def command(self) -> list[str]:
         """Return the command line of the candidate."""
-        return [sys.executable, "-m", "tests.leaderelection.election_runs.candidate", json.dumps(asdict(self))]
+        return [sys.executable, "-m", "examples.network_partition.candidate", json.dumps(asdict(self))]
 
 
 class AnyConfig(Config):

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from tests.leaderelection.election_runs.log import PATIENCE, Log
+from examples.network_partition.log import PATIENCE, Log
 
 
 class Process:
@@ -31,7 +31,7 @@ class Process:
         self._log = Log(log, name)
         self._output = Path(log).with_name(f"{name}.txt")
         self._over = False
-        search = os.pathsep.join([str(Path(__file__).parents[3]), *filter(None, [os.environ.get("PYTHONPATH")])])
+        search = os.pathsep.join([str(Path(__file__).parents[2]), *filter(None, [os.environ.get("PYTHONPATH")])])
 
         def start() -> subprocess.Popen[str]:
             with self._output.open("a") as output:

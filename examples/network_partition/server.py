@@ -9,11 +9,11 @@ import sys
 from contextlib import suppress
 from unittest import mock
 
+from examples.network_partition.log import Log
 from informers import AlreadyExistsError
 from pysedna.testing.apiserver.store import Event
 from pysedna.testing.cluster import LocalCluster
 from pysedna.testing.cluster.state_file import StateFile
-from tests.leaderelection.election_runs.log import Log
 
 PORT = 8080
 LEASE = "default/election"

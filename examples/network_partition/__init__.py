@@ -1,0 +1,1 @@
+"""Runs a leader election between real processes, whose network links can be cut."""
