@@ -1,7 +1,10 @@
-"""One candidate as a process: competes for a Lease until its standard input ends, and logs what it does.
+"""The program of one candidate: a `LeaderElector` that competes for a Lease until standard input is closed.
 
-Its worker acts every few milliseconds while `guard` allows it, and returns when it is told to stop. The lines that it
-reads: ``resign`` ends the term or the candidacy and begins another one, ``clock 3600`` moves the wall clock.
+While the candidate leads, its worker writes an ``act`` entry to the log every 20 ms. These entries stand for the work
+that only the leader may do. The tests also send commands to standard input, one per line:
+
+- ``resign`` makes the candidate leave the election and join it again.
+- ``clock 3600`` moves the wall clock of the process forward by 3600 seconds.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ _ACT_INTERVAL = 0.02
 
 @dataclass(frozen=True)
 class Options:
-    """What a candidate is told when it starts."""
+    """The settings of a candidate. `who` is its identity, and `config` has the fields of a `Config`."""
 
     log: str
     who: str
@@ -36,14 +39,18 @@ class Options:
 
 
 class AnyConfig(Config):
-    """Accepts unsafe durations too, to show what they lead to."""
+    """A `Config` that also accepts unsafe durations, so that an election can show what they lead to."""
 
     def validate(self) -> None:
         pass
 
 
 def work(leadership: Leadership, log: Log) -> None:
-    """Act while this process leads. The time of an act is one at which it was certainly allowed."""
+    """Log an action at short intervals while this process leads.
+
+    The time of an action is read before `guard` is called. If `guard` passes, the process was the leader at that time,
+    even if the process is paused before it writes the entry.
+    """
     term = leadership.number
     log("started", term)
     while not leadership.stop.is_set():
@@ -52,19 +59,20 @@ def work(leadership: Leadership, log: Log) -> None:
             leadership.guard()
             log("act", term, at=at)
         except NotLeading:
-            pass  # go on until told to stop, so that the log shows when that is
+            pass  # continue until `stop` is set, so that the log shows when the elector sets it
         leadership.stop.wait(_ACT_INTERVAL)
     log("stopped", term)
 
 
 def move_wall_clock(seconds: float) -> None:
-    """Move the wall clock of this process: what Python code reads from `time.time` and `time.time_ns`."""
+    """Add `seconds` to the results of `time.time` and `time.time_ns` in this process."""
     read, read_ns = time.time, time.time_ns
     time.time = lambda: read() + seconds
     time.time_ns = lambda: read_ns() + int(seconds * 1e9)
 
 
 def main(options: Options) -> None:
+    """Take part in the election, and follow the commands on standard input until standard input is closed."""
     log = Log(options.log, options.who)
     log.note_stalls()
     stop, ended = threading.Event(), threading.Event()

@@ -1,4 +1,8 @@
-"""The log of a run: all its processes append to one file, with times of one clock that runs alike in all of them."""
+"""The log of an election: one file to which all processes append their events, as lines of JSON.
+
+All processes run on one machine and read the same clock, so the times of their entries can be compared. Each process
+writes with a `Log`, and the program that controls the election follows the file with a `Reader`.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 PATIENCE = 120.0
-"""Seconds to wait for what must happen, even on a busy machine."""
+"""The seconds to wait for an expected event. The value is large enough for a busy machine."""
 _BEAT = 0.02
 _STALL = 0.1
 
@@ -21,12 +25,13 @@ def now() -> float:
 
 
 class Entry(NamedTuple):
-    """What happened when, and to which process.
+    """One event of the process `who`. The most important values of `what` are:
 
-    Candidates write ``started``, ``act`` and ``stopped`` with the number of the term, and ``saw`` with the identity of
-    a leader. ``stored`` has the term and the holder that the API server stored. ``stalled`` has the seconds for which
-    the process did not run until then. ``killed`` and ``failed`` are the ends of processes. ``due`` has the processes
-    of which one must lead soon, separated by spaces. The judge ignores everything else.
+    - ``started``, ``act``, ``stopped``: the worker of a candidate started, acted or stopped in the term `term`.
+    - ``saw``: a candidate learned that `detail` is the leader.
+    - ``stored``: the API server stored the Lease, with the holder `detail` and the term `term`.
+    - ``stalled``: the process did not run during the last `detail` seconds.
+    - ``killed``, ``failed``: the process was killed, or ended with the error `detail`.
     """
 
     time: float
@@ -41,7 +46,7 @@ class Entry(NamedTuple):
 
 
 class Log:
-    """Writes the entries of one process. Each is one write at the end of the file, so the lines of two never mix."""
+    """Writes the entries of one process. Each entry is appended with a single write, so lines are never mixed."""
 
     def __init__(self, path: str | Path, who: str) -> None:
         self.who = who
@@ -60,7 +65,7 @@ class Log:
         os.close(self._file)
 
     def note_stalls(self) -> None:
-        """Log from now on when this process could not run: frozen, or without a processor on a busy machine."""
+        """Start a thread that logs each stall: a period in which this process was frozen or got no CPU time."""
         self._meter.start()
 
     def _beat(self) -> None:
@@ -72,7 +77,7 @@ class Log:
 
 
 class Reader:
-    """Reads a log while it is written."""
+    """Reads a log while other processes are still writing to it."""
 
     def __init__(self, path: str | Path) -> None:
         self._path = Path(path)
@@ -91,9 +96,13 @@ class Reader:
         return self._entries
 
     def wait_for(self, what: str, *who: str, seen: int = 0, count: int = 1) -> Entry:
-        """Wait until there are `count` such entries after the first `seen` ones, and return the last of them.
+        """Block until the log has `count` matching entries, and return the last of these entries.
 
-        `who`: the processes that they may be of, by default all. Raises TimeoutError.
+        :param what: the type of the entries
+        :param who: the processes whose entries match; by default all processes
+        :param seen: the number of entries to skip at the start of the log
+        :param count: the number of matching entries to wait for
+        :raises TimeoutError: the entries did not appear within `PATIENCE` seconds
         """
         deadline = time.monotonic() + PATIENCE
         while time.monotonic() < deadline:
@@ -101,4 +110,5 @@ class Reader:
             if len(found) >= count:
                 return found[count - 1]
             time.sleep(_BEAT)
-        raise TimeoutError(f"{self._path}: no {what!r} of {' or '.join(who) or 'any process'} within {PATIENCE} s")
+        source = " or ".join(who) or "any process"
+        raise TimeoutError(f"timed out after {PATIENCE:g} s waiting for {source} to log {what!r} in {self._path}")

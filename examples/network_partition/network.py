@@ -1,4 +1,7 @@
-"""A network of its own for each process: namespaces, and links that lose packets in one direction or both."""
+"""`Network`: a network namespace for each process, and links that can lose packets in one direction or in both.
+
+The links are veth pairs, which pyroute2 configures over netlink. The network of the machine is not changed.
+"""
 
 from __future__ import annotations
 
@@ -19,13 +22,16 @@ T = TypeVar("T")
 
 
 class Network:
-    """A server, and candidates that each have a link to it and to nothing else.
+    """The namespaces of an API server and of candidates. Each candidate has one link, which leads to the server.
 
-    Both ends of a link know the hardware address of the other. To lose the packets of one direction, its sender gets a
-    wrong address: it notices nothing, and what it sends is dropped on arrival.
+    Each end of a link has a permanent neighbour (ARP) entry for the other end. To lose the packets of one direction, we
+    put a wrong hardware address into the sender's entry. The receiver then drops the packets, and the sender gets no
+    error, as in a real network partition.
 
-    The namespaces have no names and end with their descriptors and processes, so nothing is left behind. Raises
-    PermissionError without the right to make them.
+    The namespaces have no names. The kernel removes them when the `with` block and their processes have ended.
+
+    :param candidates: the names of the candidates' namespaces
+    :raises PermissionError: this process is not allowed to create network namespaces
     """
 
     def __init__(self, candidates: Iterable[str]) -> None:
@@ -51,7 +57,7 @@ class Network:
         return f"10.0.{self._numbers[name]}.1"
 
     def run_at(self, name: str, function: Callable[[], T]) -> T:
-        """Call `function` in the namespace of a candidate. The sockets and processes that it starts stay there."""
+        """Call `function` in the namespace of a candidate. Sockets and processes that it creates stay there."""
         return _run_in(self._namespaces[name], function)
 
     def run_at_server(self, function: Callable[[], T]) -> T:
@@ -63,11 +69,11 @@ class Network:
         self._direct(name, requests=True, responses=True)
 
     def lose_requests(self, name: str) -> None:
-        """Lose what the candidate sends. It still receives."""
+        """Lose the packets that the candidate sends to the server."""
         self._direct(name, requests=False, responses=True)
 
     def lose_responses(self, name: str) -> None:
-        """Lose what the server sends to the candidate."""
+        """Lose the packets that the server sends to the candidate."""
         self._direct(name, requests=True, responses=False)
 
     def cut_off(self, name: str) -> None:
@@ -118,7 +124,7 @@ def _new_namespace() -> int:
         libc = ctypes.CDLL(None, use_errno=True)
         if libc.unshare(_NEW_NAMESPACE) != 0:
             number = ctypes.get_errno()
-            raise OSError(number, f"cannot make a network namespace: {os.strerror(number)}")
+            raise OSError(number, f"cannot create a network namespace: {os.strerror(number)}")
         return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
 
     return _run_in_thread(make)
@@ -133,6 +139,6 @@ def _run_in(namespace: int, function: Callable[[], T]) -> T:
 
 
 def _run_in_thread(function: Callable[[], T]) -> T:
-    """Call `function` on a thread that ends afterwards, since a thread that has changed its namespace stays there."""
+    """Call `function` on a new thread, so that a change of the namespace does not affect the calling thread."""
     with ThreadPoolExecutor(1) as thread:
         return thread.submit(function).result()

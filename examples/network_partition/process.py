@@ -1,4 +1,7 @@
-"""A program that takes part in a run: started, frozen, killed, and ended by closing its standard input."""
+"""`Process`: starts a candidate or the API server as a child process, which can be frozen, killed or shut down.
+
+These programs exit when their standard input is closed, so they do not outlive their parent, even if it is killed.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +16,15 @@ from examples.network_partition.log import PATIENCE, Log
 
 
 class Process:
-    """A program whose end is noted in the log: ``killed``, or ``failed`` with its last words.
+    """A running program. If the program is killed or fails, a ``killed`` or ``failed`` entry is written to the log.
 
-    `run` calls a function in the place where the program is to start, such as `Network.run_at`. The program does not
-    outlive this process, because its input ends then. It is a process group of its own, so that the kernel ends it even
-    if it is frozen.
+    A frozen program cannot notice that its standard input was closed. Each program therefore has its own process group,
+    because the kernel sends SIGHUP to a stopped process group whose parent has exited.
+
+    :param name: the name of the process in the log
+    :param command: the command line
+    :param log: the path of the log. The program's output goes to the file NAME.txt in the same folder
+    :param run: calls a function in the network namespace in which the program must start, as `Network.run_at` does
     """
 
     def __init__(
@@ -48,27 +55,29 @@ class Process:
         self._process = run(start)
 
     def say(self, line: str) -> None:
-        """Send it a command."""
+        """Write a command to the program's standard input."""
         assert self._process.stdin is not None
-        with suppress(BrokenPipeError):  # `end` will note why it has ended
+        with suppress(BrokenPipeError):  # the program has exited, and `end` will log the reason
             self._process.stdin.write(line + "\n")
             self._process.stdin.flush()
 
     def freeze(self) -> None:
+        """Suspend the program until `thaw` is called."""
         self._process.send_signal(signal.SIGSTOP)
 
     def thaw(self) -> None:
+        """Resume the program if it is frozen."""
         self._process.send_signal(signal.SIGCONT)
 
     def kill(self) -> None:
-        """Kill it. Nothing that it did is logged after this."""
+        """Kill the program, and wait until it has exited. The ``killed`` entry is the program's last entry."""
         self._process.kill()
         self._process.wait()
         self._log("killed")
         self._close()
 
     def end(self) -> None:
-        """Let it end, and wait until it has. Does nothing if it was killed."""
+        """Close the program's standard input, and wait until the program has exited. Does nothing after `kill`."""
         if self._over:
             return
         self.thaw()

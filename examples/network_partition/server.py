@@ -1,6 +1,6 @@
-"""The API server of a run as a process: the embedded cluster, which also logs each Lease that it stores.
+"""The program of the API server: an embedded cluster that writes a log entry whenever it stores the Lease.
 
-It keeps its state in a file, so it can be killed and started again. It ends when its standard input does.
+The cluster keeps its objects in a file, so the tests can kill the server and start it again.
 """
 
 from __future__ import annotations
@@ -20,9 +20,11 @@ LEASE = "default/election"
 
 
 def main(path: str, state: str) -> None:
+    """Serve until standard input is closed. `path` is the log, and `state` is the file for the cluster's objects."""
     log = Log(path, "server")
     log.note_stalls()
 
+    # A watch would report a write some time after it happened. The state file sees the write before any client does.
     class LoggedStateFile(StateFile):
         def append(self, event: Event) -> None:
             super().append(event)
@@ -37,7 +39,7 @@ def main(path: str, state: str) -> None:
         namespace, _, name = LEASE.partition("/")
         leases = cluster.client.resource("coordination.k8s.io/v1", "Lease")
         with suppress(AlreadyExistsError):
-            # If a candidate had to create it, the first term would begin one lease duration later.
+            # If a candidate had to create the Lease, the first term would begin one lease duration later.
             leases.create({"metadata": {"namespace": namespace, "name": name}})
         log("serving")
         sys.stdin.read()

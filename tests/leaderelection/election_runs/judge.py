@@ -3,6 +3,8 @@
 An act is logged with a time at which `guard` allowed it. So if the configuration is safe, the acts of two leaders never
 overlap, even on a slow machine. When a worker is told to stop, and when the next leader starts, depends on when their
 processes run: the stalls that they have measured are added to these bounds.
+
+A ``due`` entry lists candidates, separated by spaces, of which one must soon become the leader.
 """
 
 from __future__ import annotations
