@@ -3,24 +3,18 @@
 from __future__ import annotations
 
 import itertools
-import json
-import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from examples.network_partition.candidate import Options
-from examples.network_partition.log import Entry, Log, Reader
-from examples.network_partition.network import Network
+from examples.network_partition.election import Election
+from examples.network_partition.log import Entry
 from examples.network_partition.process import Process
-from examples.network_partition.server import LEASE, PORT
 from leaderelection import Config
-from pysedna.testing.cluster.cluster import kubeconfig
 from tests.leaderelection.election_runs.judge import judge
 from tests.leaderelection.election_runs.schedule import Fault, Kind, generate
 
@@ -32,34 +26,24 @@ class Run:
     """The processes of one run, and its log in `folder`. A context manager; the log is complete when it has ended."""
 
     def __init__(self, folder: Path, config: Config) -> None:
-        self._folder = folder
-        self._config = config
-        self._path = folder / "log"
-        self._log = Log(self._path, "driver")
-        self.reader = Reader(self._path)
+        self._election = Election(folder, config, hosts=SEATS)
+        self._network, self._log, self.reader = self._election.network, self._election.log, self._election.reader
         self._numbers = itertools.count(1)
-        self._stack = ExitStack()
         self._candidates: dict[str, Process] = {}
         self._faulty: set[str] = set()
 
     def __enter__(self) -> Run:
-        with self._stack:
-            self._stack.callback(self._log.close)
-            self._network = self._stack.enter_context(Network(SEATS))
-            for seat in SEATS:
-                address = f"http://{self._network.address(seat)}:{PORT}"
-                (self._folder / seat).write_text(json.dumps(kubeconfig(address)))
+        with ExitStack() as on_error:
+            on_error.callback(self._election.close)
             self._start_server()
-            self._stack.callback(lambda: self._server.end())
             self.reader.wait_for("serving")
             for seat in SEATS:
                 self._start(seat)
-                self._stack.callback(self._end, seat)
-            self._stack = self._stack.pop_all()
+            on_error.pop_all()
         return self
 
     def __exit__(self, *error: object) -> None:
-        self._stack.close()
+        self._election.close()
 
     def begin(self, fault: Fault) -> Callable[[], None]:
         """Let a fault happen. Returns the function that ends it."""
@@ -113,23 +97,12 @@ class Run:
 
     def _start(self, seat: str) -> None:
         name = f"{seat}{next(self._numbers)}"  # an identity is used once
-        options = Options(str(self._path), name, str(self._folder / seat), LEASE, asdict(self._config))
-        self._candidates[seat] = Process(name, options.command(), self._path, partial(self._network.run_at, seat))
-
-    def _end(self, seat: str) -> None:
-        self._candidates[seat].end()
+        self._candidates[seat] = self._election.start_candidate(name, host=seat)
 
     def _start_server(self) -> None:
         """Start the API server, and return without waiting until it serves: faults go on meanwhile."""
         self._server_seen = len(self.reader.entries())
-        command = [
-            sys.executable,
-            "-m",
-            "examples.network_partition.server",
-            str(self._path),
-            str(self._folder / "state"),
-        ]
-        self._server = Process("server", command, self._path, self._network.run_at_server)
+        self._server = self._election.start_server()
 
 
 class Outcome(NamedTuple):
