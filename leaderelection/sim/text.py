@@ -19,22 +19,18 @@ STATES = {
 
 
 def text(run: SimRecording) -> str:
-    """Return the drawing, with one character per second, or per several seconds if the run is long."""
-    step = max(math.ceil(run.end / _WIDTH), 1)
-    columns = range(0, run.end, step)
+    """Return the whole drawing: a heading, the chart and its legend."""
+    return "\n".join([run.title, run.summary(), run.safety(), "", chart(run), "", legend(run)]) + "\n"
+
+
+def chart(run: SimRecording) -> str:
+    """Return the time axis and the candidates' lines. A character is one second, or several if the run is long."""
+    columns = _columns(run)
+    step = columns.step
     margin = max(map(len, run.names)) + 2
-    used: dict[str, None] = {}
-    lines = [
-        run.title,
-        run.summary(),
-        run.safety(),
-        "",
-        " " * margin + "".join(f"{time:<10}" for time in columns[::10]),
-    ]
+    lines = [" " * margin + "".join(f"{time:<10}" for time in columns[::10])]
     for name in run.names:
-        spans = run.states(name)
-        row = [STATES[next(span.value for span in spans if span.end > time)] for time in columns]
-        used.update(dict.fromkeys(row))
+        row = _row(run, name)
         moves = [f"{move.text} ({move.why})" for move in run.moves(name)]
         lines.append(
             f"{name:{margin}}{''.join(state[0] for state in row)}  {', '.join(moves[:3] + ['...'] * (len(moves) > 3))}"
@@ -48,4 +44,20 @@ def text(run: SimRecording) -> str:
         lines.append(
             " " * margin + "".join(" " if count == 1 else str(count) for count in counts) + "  leaders, if not 1"
         )
-    return "\n".join(line.rstrip() for line in [*lines, "", "   ".join(used)]) + "\n"
+    return "\n".join(line.rstrip() for line in lines)
+
+
+def legend(*runs: SimRecording) -> str:
+    """Return a line that explains the characters in the charts of these runs."""
+    return "   ".join(dict.fromkeys(state for run in runs for name in run.names for state in _row(run, name)))
+
+
+def _columns(run: SimRecording) -> range:
+    """Return the time at which each column of the chart begins."""
+    return range(0, run.end, max(math.ceil(run.end / _WIDTH), 1))
+
+
+def _row(run: SimRecording, name: str) -> list[str]:
+    """Return the state of a candidate in each column, as a value of `STATES`."""
+    spans = run.states(name)
+    return [STATES[next(span.value for span in spans if span.end > time)] for time in _columns(run)]
