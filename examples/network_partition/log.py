@@ -10,11 +10,14 @@ import json
 import os
 import threading
 import time
+from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
 PATIENCE = 120.0
 """The seconds to wait for an expected event. The value is large enough for a busy machine."""
+REACTION = 1.0
+"""The seconds that the threads of a process may need to react, in addition to the stalls that it has logged."""
 _BEAT = 0.02
 _STALL = 0.1
 
@@ -43,6 +46,15 @@ class Entry(NamedTuple):
     def __str__(self) -> str:
         term = f" {self.term}" if self.term >= 0 else ""
         return f"{self.time:.3f} {self.who} {self.what}{term} {self.detail}".rstrip()
+
+
+def stalled_seconds(entries: Iterable[Entry], *, since: float, until: float, who: str | None = None) -> float:
+    """Return for how long the process `who` did not run in this period. Without `who`, add up all processes."""
+    return sum(
+        max(0.0, min(entry.time, until) - max(entry.time - float(entry.detail), since))
+        for entry in entries
+        if entry.what == "stalled" and who in (None, entry.who)
+    )
 
 
 class Log:

@@ -13,11 +13,8 @@ import itertools
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from examples.network_partition.log import Entry
+from examples.network_partition.log import REACTION, Entry, stalled_seconds
 from leaderelection import Config
-
-REACTION = 1.0
-"""Seconds that the threads of a process may need to react, besides the stalls that it has measured."""
 
 
 @dataclass
@@ -48,11 +45,7 @@ class Run:
 
     def stalls(self, since: float, until: float, who: str | None = None) -> float:
         """Return for how many seconds of this time a process did not run; without `who`, the sum of all processes."""
-        total = 0.0
-        for entry in self.of("stalled"):
-            if who in (None, entry.who):
-                total += max(0.0, min(entry.time, until) - max(entry.time - float(entry.detail), since))
-        return total
+        return stalled_seconds(self.entries, since=since, until=until, who=who)
 
     def _read_terms(self) -> None:
         current: dict[str, Term] = {}
