@@ -39,6 +39,8 @@ class Process:
         self._output = Path(log).with_name(f"{name}.txt")
         self._over = False
         search = os.pathsep.join([str(Path(__file__).parents[2]), *filter(None, [os.environ.get("PYTHONPATH")])])
+        # A killed program cannot remove its temporary files, so keep them in the log's folder, which the caller owns.
+        environment = {**os.environ, "PYTHONPATH": search, "TMPDIR": str(self._output.parent)}
 
         def start() -> subprocess.Popen[str]:
             with self._output.open("a") as output:
@@ -47,7 +49,7 @@ class Process:
                     stdin=subprocess.PIPE,
                     stdout=output,
                     stderr=output,
-                    env={**os.environ, "PYTHONPATH": search},
+                    env=environment,
                     process_group=0,
                     text=True,
                 )
@@ -71,6 +73,9 @@ class Process:
 
     def kill(self) -> None:
         """Kill the program, and wait until it has exited. The ``killed`` entry is the program's last entry."""
+        if self._process.poll() is not None:
+            self.end()  # the program has already exited, so log its error if it has failed
+            return
         self._process.kill()
         self._process.wait()
         self._log("killed")
