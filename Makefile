@@ -38,7 +38,7 @@ COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-di
 # Some tests start many interpreters: without bytecode each would compile every module again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo demo-controller demo-llm test-llm test test-all test-properties soak kube test-kube test-matrix test-lower-bounds test-releases test-e2e bench coverage format lint lint-workflows docs protocol bpf check-bpf dist release clean
+.PHONY: help demo demo-controller demo-partition demo-llm test-llm test test-all test-properties soak kube test-kube test-matrix test-lower-bounds test-releases test-e2e bench coverage format lint lint-workflows docs protocol bpf check-bpf dist release clean
 
 help:  ## what can be made
 	@sed -n 's/^\([a-z0-9%-]*\):.*## /\1\t/p' Makefile | sed 's/%\t/X.Y\t/' | awk -F '\t' '{printf "  make %-19s %s\n", $$1, $$2}'
@@ -48,6 +48,12 @@ demo: $(VENV)/.installed-demo  ## run Sedna jobs on the embedded cluster and che
 
 demo-controller: $(INSTALLED)  ## run a controller made of informers, a work queue and an elector on the embedded cluster
 	$(BIN)/python examples/sample_controller/demo.py
+
+# The check comes before the installation, so that a user without root does not wait for the error.
+demo-partition:  ## cut the network link of a real leader, and compare the failover with the simulator (as root)
+	@test "$$(id -u)" = 0 || { echo "This demo creates network namespaces, which needs root: run sudo make $@" >&2; exit 2; }
+	@$(MAKE) --silent --no-print-directory $(INSTALLED)
+	$(BIN)/python -m examples.network_partition $(DEMO_ARGS)
 
 demo-llm: $(LLM_VENV)/.installed  ## serve two language models at the edge and in the cloud; needs 9 GB of disk (DEMO_ARGS=--serve)
 	$(LLM_VENV)/bin/python examples/language_models/run.py build/language-models $(DEMO_ARGS)

@@ -14,11 +14,12 @@ import sys
 import threading
 import time
 from dataclasses import asdict, dataclass
+from functools import partial
 from typing import Any
 
 from examples.network_partition.log import Log, now
 from informers import Client
-from leaderelection import Config, LeaderElector, Leadership, LeaseLock, NotLeading
+from leaderelection import Config, ElectionEvent, ElectionEventType, LeaderElector, Leadership, LeaseLock, NotLeading
 
 _ACT_INTERVAL = 0.02
 
@@ -51,9 +52,12 @@ def work(leadership: Leadership, log: Log) -> None:
     The time of an action is read before `guard` is called. If `guard` passes, the process was the leader at that time,
     even if the process is paused before it writes the entry.
     """
-    term = leadership.number
+    term, deadline = leadership.number, leadership.deadline
     log("started", term)
     while not leadership.stop.is_set():
+        if leadership.deadline != deadline:
+            deadline = leadership.deadline
+            log("renewed", term)
         at = now()
         try:
             leadership.guard()
@@ -62,6 +66,12 @@ def work(leadership: Leadership, log: Log) -> None:
             pass  # continue until `stop` is set, so that the log shows when the elector sets it
         leadership.stop.wait(_ACT_INTERVAL)
     log("stopped", term)
+
+
+def log_failure(log: Log, event: ElectionEvent) -> None:
+    """Log the reason if `event` reports a failed attempt to acquire or renew the Lease."""
+    if event.type is ElectionEventType.ATTEMPT_FAILED:
+        log("attempt failed", detail=str(event.reason))
 
 
 def move_wall_clock(seconds: float) -> None:
@@ -82,6 +92,7 @@ def main(options: Options) -> None:
         AnyConfig(**options.config),
         on_started_leading=lambda leadership: work(leadership, log),
         on_new_leader=lambda leader: log("saw", detail=leader),
+        on_event=partial(log_failure, log),
     )
 
     def compete() -> None:

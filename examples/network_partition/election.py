@@ -57,6 +57,11 @@ class Election:
         self._processes.append(Process(identity, options.command(), self._path, partial(self.network.run_at, host)))
         return self._processes[-1]
 
+    def kill(self) -> None:
+        """Kill all processes. A normal shutdown takes several seconds if a candidate is waiting for a lost response."""
+        for process in self._processes:
+            process.kill()
+
     def close(self) -> None:
         """Shut down the processes, and remove the network. The log is complete when this method returns."""
         with self._stack:

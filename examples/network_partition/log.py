@@ -10,7 +10,7 @@ import json
 import os
 import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import NamedTuple
 
@@ -31,6 +31,9 @@ class Entry(NamedTuple):
     """One event of the process `who`. The most important values of `what` are:
 
     - ``started``, ``act``, ``stopped``: the worker of a candidate started, acted or stopped in the term `term`.
+    - ``renewed``: the leader received the response to a renewal of the Lease.
+    - ``attempt failed``: a candidate could not acquire or renew the Lease, for the reason `detail`.
+    - ``cut off``: the link of the candidate `detail` was cut.
     - ``saw``: a candidate learned that `detail` is the leader.
     - ``stored``: the API server stored the Lease, with the holder `detail` and the term `term`.
     - ``stalled``: the process did not run during the last `detail` seconds.
@@ -95,6 +98,8 @@ class Reader:
         self._path = Path(path)
         self._position = 0
         self._entries: list[Entry] = []
+        self.on_entry: Callable[[Entry], None] = lambda entry: None
+        """Called once with each entry, when `entries` or `wait_for` first reads the entry."""
 
     def entries(self) -> list[Entry]:
         """Return all entries so far, in the order in which they were written."""
@@ -105,6 +110,7 @@ class Reader:
                     break
                 self._position += len(line)
                 self._entries.append(Entry(*json.loads(line)))
+                self.on_entry(self._entries[-1])
         return self._entries
 
     def wait_for(self, what: str, *who: str, seen: int = 0, count: int = 1) -> Entry:
