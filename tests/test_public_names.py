@@ -20,7 +20,14 @@ ROOT = Path(__file__).parent.parent
 REFERENCE = "".join(page.read_text() for page in sorted((ROOT / "docs/reference").glob("*.rst")))
 PUBLIC_MODULES = re.findall(r"automodule:: (\S+)(?<!errors)$", REFERENCE, re.MULTILINE)
 FRONT_DOORS = {"pysedna", "pysedna.testing"}
-LOW_LEVEL_EXAMPLES = {"network_partition", "pod_queue.py", "pod_watcher.py", "sample_controller", "work_queue.py"}
+LOW_LEVEL_EXAMPLES = {
+    "network_partition",
+    "official_client.py",
+    "pod_queue.py",
+    "pod_watcher.py",
+    "sample_controller",
+    "work_queue.py",
+}
 COUNTERPARTS = {
     # workqueue
     "AsyncWorkQueue": "workqueue.TypedRateLimitingInterface",

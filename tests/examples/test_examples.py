@@ -14,10 +14,13 @@ import pytest
 
 from informers import Client
 from tests.support import objects
+from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
+from tests.support.waiting import TIMEOUT
 
 EXAMPLES = Path(__file__).parent.parent.parent / "examples"
 ENVIRONMENT = {**os.environ, "PYTHONUNBUFFERED": "1"}
+MEMORY_LIMIT = "example.com/memory-limit"
 
 
 @contextmanager
@@ -92,6 +95,37 @@ def test_the_pod_watcher_runs_on_any_kubeconfig(tmp_path: Path) -> None:
                 read_until(process, ["default/alone"])
         finally:
             server.terminate()
+
+
+@pytest.mark.slow
+def test_the_official_client_example_labels_the_pods_of_its_embedded_cluster() -> None:
+    with started("official_client.py") as process:
+        read_until(process, [f"default/web with {MEMORY_LIMIT}=set", f"default/batch with {MEMORY_LIMIT}=missing"])
+
+
+@pytest.mark.slow
+def test_the_official_client_example_labels_new_pods_and_corrects_wrong_labels(
+    cluster: Cluster, namespace: str
+) -> None:
+    pods = cluster.client.resource("v1", "Pod")
+    limited = {"name": "limited", "image": "nginx", "resources": {"limits": {"memory": "128Mi"}}}
+    unlimited = {"name": "unlimited", "image": "nginx"}
+
+    def create(name: str, *containers: object) -> None:
+        metadata = {"namespace": namespace, "name": name, "labels": {"app": name}}
+        pods.create({"metadata": metadata, "spec": {"containers": containers}})
+
+    def wait_for_label(name: str, value: str) -> None:
+        desired = {"app": name, MEMORY_LIMIT: value}
+        pods.wait_until(f"{namespace}/{name}", lambda pod: pod is not None and pod.labels == desired, TIMEOUT)
+
+    create("before", limited)
+    with started("official_client.py", cluster.kubeconfig, namespace):
+        wait_for_label("before", "set")
+        create("after", limited, unlimited)
+        wait_for_label("after", "missing")
+        pods.patch(f"{namespace}/after", {"metadata": {"labels": {MEMORY_LIMIT: "set"}}})
+        wait_for_label("after", "missing")
 
 
 def make_pod(kubeconfig: str) -> None:
