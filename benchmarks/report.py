@@ -9,7 +9,7 @@ import sys
 import textwrap
 import time
 import traceback
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 Figures = dict[str, float]
@@ -22,7 +22,7 @@ class NotAvailableError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Goal:
-    """A limit for a figure of `row`, or for its ratio to the same figure of `base`."""
+    """A limit for a figure of `row`, or for its ratio to (or difference from) the same figure of `base`."""
 
     row: str
     column: str
@@ -30,6 +30,15 @@ class Goal:
     """None if the ratio is only shown, and has no goal."""
     base: str | None = None
     at_least: bool = False
+    difference: bool = False
+    """Whether the figure of `base` is subtracted, instead of forming a ratio."""
+    strict: bool = False
+    """Whether a value that equals the limit misses the goal."""
+
+    def is_reached(self, value: float) -> bool:
+        """Return whether the value of one round is within the limit."""
+        assert self.limit is not None
+        return not self.strict if value == self.limit else (value > self.limit) == self.at_least
 
 
 @dataclass(slots=True)
@@ -64,12 +73,30 @@ class Table:
                     self.missing[row], self.failed = f"failed with {type(error).__name__}", True
         self.rounds = {row: figures for row, figures in self.rounds.items() if row not in self.missing}
 
-    def values(self, row: str, column: str, base: str | None = None) -> list[float]:
-        """Return a figure of each round, divided by that of `base` in the same round. Empty if a row is missing."""
+    def measure_together(self, rows: Sequence[str], run: Callable[[], Mapping[str, Figures]], rounds: int) -> None:
+        """Measure rows that run at the same time. `run` returns one round of all rows, or fails for all rows."""
+        for number in range(1, rounds + 1 if rows else 1):
+            print(f"{time.strftime('%T')} {self.title}, round {number}: {' and '.join(rows)}", file=sys.stderr)
+            try:
+                figures = run()
+            except Exception as error:  # noqa: BLE001 - the other tables are still worth measuring
+                traceback.print_exc()
+                self.missing |= dict.fromkeys(rows, f"failed with {type(error).__name__}")
+                self.rounds, self.failed = {}, True
+                return
+            for row in rows:
+                self.rounds.setdefault(row, []).append(figures[row])
+
+    def values(self, row: str, column: str, base: str | None = None, *, difference: bool = False) -> list[float]:
+        """Return a figure of each round, divided by that of `base` in the same round. Empty if a row is missing.
+
+        :param difference: subtract the figure of `base` instead
+        """
         values = [figures[column] for figures in self.rounds.get(row, []) if column in figures]
         if base is None:
             return values
-        return [value / other for value, other in zip(values, self.values(base, column), strict=False)]
+        pairs = zip(values, self.values(base, column), strict=False)
+        return [value - other if difference else value / other for value, other in pairs]
 
     def markdown(self) -> str:
         """Return the section: the description, the medians, the builds, the goals and the stamp."""
@@ -87,14 +114,16 @@ class Table:
         return "\n\n".join(part for part in (*parts, paragraph(self.stamp)) if part)
 
     def _outcome(self, goal: Goal) -> list[str]:
-        name = f"{goal.row}: {goal.column}" + (f", relative to {goal.base}" if goal.base else "")
-        values = self.values(goal.row, goal.column, goal.base)
+        relation = "minus" if goal.difference else "relative to"
+        name = f"{goal.row}: {goal.column}" + (f", {relation} {goal.base}" if goal.base else "")
+        values = self.values(goal.row, goal.column, goal.base, difference=goal.difference)
         if goal.limit is None:
             return [name, "", _series(values), "no goal"]
-        limit = f"{'at least' if goal.at_least else 'at most'} {goal.limit:,g}"
+        below, above = ("less than", "more than") if goal.strict else ("at most", "at least")
+        limit = f"{above if goal.at_least else below} {goal.limit:,g}"
         if not values:
             return [name, limit, "", "not measured"]
-        reached = sum(value >= goal.limit if goal.at_least else value <= goal.limit for value in values)
+        reached = sum(map(goal.is_reached, values))
         verdict = {0: "**missed**", len(values): "reached"}.get(reached, f"**{reached} of {len(values)} rounds**")
         return [name, limit, _series(values), verdict]
 

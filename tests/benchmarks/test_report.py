@@ -25,6 +25,8 @@ def last_cells(table: Table) -> list[str]:
         (Goal("ours", "s", 2, "theirs"), ["at most 2", "2.00 / 0.750 / 3.00", "**2 of 3 rounds**"]),
         (Goal("ours", "s", 10, at_least=True), ["at least 10", "2.00 / 3.00 / 9.00", "**missed**"]),
         (Goal("ours", "s", None, "theirs"), ["", "2.00 / 0.750 / 3.00", "no goal"]),
+        (Goal("ours", "s", 6, "theirs", difference=True), ["at most 6", "1.00 / -1.00 / 6.00", "reached"]),
+        (Goal("ours", "s", 9, strict=True), ["less than 9", "2.00 / 3.00 / 9.00", "**2 of 3 rounds**"]),
     ],
 )
 def test_a_goal_is_reached_only_if_it_holds_in_every_round(goal: Goal, cells: list[str]) -> None:
@@ -47,6 +49,14 @@ def test_a_row_that_fails_in_a_later_round_has_no_figures() -> None:
     table.measure({"theirs": taking(1), "ours": taking(1, 2)}, rounds=2)
     assert table.rounds == {"ours": [{"s": 1}, {"s": 2}]}
     assert table.failed
+
+
+@pytest.mark.parametrize(("rounds", "seconds", "missing"), [(2, [2, 4], []), (3, [], ["theirs", "ours"])])
+def test_rows_that_run_together_also_fail_together(rounds: int, seconds: list[float], missing: list[str]) -> None:
+    table = Table("Title", "About.")
+    two_rounds = iter([{"theirs": {"s": value}, "ours": {"s": 2 * value}} for value in (1.0, 2.0)])
+    table.measure_together(["theirs", "ours"], two_rounds.__next__, rounds)
+    assert (table.values("ours", "s"), [*table.missing], table.failed) == (seconds, missing, bool(missing))
 
 
 def test_a_row_may_lack_a_column() -> None:
