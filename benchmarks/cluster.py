@@ -38,6 +38,7 @@ class Cluster:
         if plane._servers is None:
             raise RuntimeError("the benchmarks start their own control plane: unset USE_EXISTING_CLUSTER")
         self.client, self.kubeconfig, self.install_crds = plane.client, plane.kubeconfig, plane.install_crds
+        self.servers, self.folder, self.add_user = plane._servers, plane.folder, plane.add_user
         self._pids = (plane._servers.api_server.pid, plane._servers.etcd.pid)
         self._etcd_url = plane._servers._etcd_url
 

@@ -34,7 +34,7 @@ print("Python", platform.python_version(), "with PGO" if optimized else "without
 
 @dataclass(frozen=True, slots=True)
 class Program:
-    """An interpreter or the Go program, or the reason why it is missing."""
+    """An interpreter, the Go program or haproxy, or the reason why it is missing."""
 
     path: Path | None = None
     build: str = ""
@@ -55,6 +55,7 @@ class Programs:
     ours: Program = field(default_factory=lambda: _python(Path(sys.executable)))
     python_peers: Program = Program()
     go: Program = Program()
+    haproxy: Program = field(default_factory=lambda: _find_haproxy())
 
     @classmethod
     def install(cls, *, python_peers: bool, go: bool) -> Programs:
@@ -129,6 +130,13 @@ def _build_go_peer() -> Program:
 
     peer = _cached("go", [file.read_bytes() for file in sorted((PEERS / "go").glob("*.*"))], make) / "peer"
     return Program(peer, "Go " + _run("go", "version", peer).rpartition(" go")[2])
+
+
+def _find_haproxy() -> Program:
+    found = shutil.which("haproxy") or shutil.which("haproxy", path="/usr/sbin")
+    if found is None:
+        return Program(problem="haproxy is not installed")
+    return Program(Path(found), "haproxy " + re.findall(r"version ([\d.]+)", _run(found, "-v"))[0])
 
 
 def _cached(name: str, sources: list[bytes], make: Callable[[Path], None]) -> Path:

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import busy
 import click
+import failover
 import latency
 import lists
 import msgspec
@@ -34,17 +35,18 @@ TABLES: dict[str, Callable[[Setting], Table]] = {
     "lists": lists.compare,
     "memory": lists.memory,
     "official": official.compare,
+    "failover": failover.compare,
     "sedna": sedna.jobs,
     "busy": busy.compare,
 }
 WITH_PYTHON_PEERS = {"latency", "operators", "official"}
-WITH_GO = {"latency", "operators", "lists", "memory"}
+WITH_GO = {"latency", "operators", "lists", "memory", "failover"}
 ROUNDS = 3
 PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
 CHARTED = ("latency", "operators")
 
 INTRODUCTION = """
-`make bench` generates this page in about 24 minutes, so do not edit the page by hand. The command installs the
+`make bench` generates this page in about 40 minutes, so do not edit the page by hand. The command installs the
 libraries that pysedna is compared with into `~/.cache/pysedna/benchmarks`, and saves the raw figures in
 `build/benchmarks`. To measure only some tables again, pass their names: `make bench BENCH_ARGS="latency lists"`. The
 name of a table is at the start of the last paragraph of its section. The other tables keep their figures and dates.
