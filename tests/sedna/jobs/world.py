@@ -280,7 +280,7 @@ class HandInformer:
     def pull(self, limit: int | None = None) -> bool:
         """Deliver the next events of the watch. True if there were any."""
         try:
-            with self._source.watch(resource_version=self._version, timeout_seconds=1) as watch:
+            with self._source.watch(resource_version=self._version, timeout_seconds=1, allow_bookmarks=False) as watch:
                 events = list(watch)
         except ExpiredError:
             self.relist()
