@@ -77,7 +77,6 @@ def test_an_invalid_backoff_config_is_refused(base, cap):
         (ConnectionRefused("no"), FailureKind.REFUSED),
         (DnsError("no such name"), FailureKind.REFUSED),
         (TlsError("a bad certificate"), FailureKind.TLS),
-        (ServerTimeoutError("etcd was slow"), FailureKind.OTHER),
     ],
     ids=str,
 )

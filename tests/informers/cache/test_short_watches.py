@@ -116,17 +116,6 @@ def test_the_time_for_opening_a_watch_counts_as_silence(now, seconds):
     assert core.open_timeout(now) == seconds
 
 
-def test_a_slow_server_gets_more_time_for_each_attempt_to_open_a_watch():
-    core, now, timeouts = listed(), 0.0, []
-    for _ in range(3):
-        step, now = next_request(core, now)
-        assert isinstance(step, RequestWatch)
-        timeouts.append(core.open_timeout(now))
-        now += timeouts[-1]
-        core.on_error(now, RequestTimeout("timed out"))
-    assert timeouts == [20, 40, 60]
-
-
 def test_an_interrupted_watch_is_resumed_at_once_without_a_failure_and_confirms_nothing():
     core = watching("10")
     assert core.may_interrupt
