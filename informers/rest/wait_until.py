@@ -17,6 +17,7 @@ from workqueue.rate_limiters import exponential_delay
 _FIRST_PAUSE = 0.1
 _LONGEST_PAUSE = 5.0
 _WATCH_SECONDS = 15.0  # a short watch shows soon whether the server hangs; see `ReflectorConfig.watch_timeout`
+_REQUEST_SECONDS = 20.0  # a request that hangs must leave time for another attempt
 
 
 class ObjectWait:
@@ -74,14 +75,15 @@ class ObjectWait:
 
     def _read_state(self) -> str | None:
         """Read the object. Return None if the predicate holds, and otherwise the resourceVersion to watch from."""
-        found = self._read(timeout=self._left())
+        found = self._read(timeout=self._request_timeout())
         self._state = next((obj for obj in found.items if obj.key == self._key), None)
         return None if self._predicate(self._state) else found.resource_version
 
     def _follow(self, version: str) -> bool:
         """Watch from a version. Return True once the predicate is true, and False if the watch ends before that."""
-        left = self._left()
-        with self._open_watch(resource_version=version, timeout_seconds=_WATCH_SECONDS, timeout=left) as stream:
+        timeout = self._request_timeout()
+        with self._open_watch(resource_version=version, timeout_seconds=_WATCH_SECONDS, timeout=timeout) as stream:
+            left = self._deadline.left()
             timer = None if left is None else threading.Timer(left, stream.close)
             try:
                 if timer is not None:
@@ -101,9 +103,10 @@ class ObjectWait:
         self._check_time()
         return False
 
-    def _left(self) -> float | None:
+    def _request_timeout(self) -> float:
         self._check_time()
-        return self._deadline.left()
+        left = self._deadline.left()
+        return _REQUEST_SECONDS if left is None else min(left, _REQUEST_SECONDS)
 
     def _check_time(self) -> None:
         if self._deadline.left() == 0:
@@ -115,4 +118,5 @@ class ObjectWait:
             ) from self._failure
 
     def _sleep(self, seconds: float) -> None:
-        time.sleep(min(limit for limit in (seconds, self._left(), self._remaining()) if limit is not None))
+        self._check_time()
+        time.sleep(min(limit for limit in (seconds, self._deadline.left(), self._remaining()) if limit is not None))

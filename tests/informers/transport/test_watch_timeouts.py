@@ -64,3 +64,20 @@ def test_the_watches_of_a_lease_leave_no_idle_connections_behind(serve, connect,
         request_time.advance(600)
         assert list(stream) == []
     eventually(closed.is_set, "the connection is closed")
+
+
+@pytest.mark.parametrize("hangs", ["list", "watch"])
+def test_wait_until_repeats_a_request_that_hangs(serve, connect, monkeypatch, hangs):
+    monkeypatch.setattr("informers.rest.wait_until._REQUEST_SECONDS", 0.5)
+    first = threading.Lock()
+
+    def handle(connection, request):
+        verb = "watch" if "watch=" in request.path else "list"
+        if verb == hangs and first.acquire(blocking=False):
+            connection.wait_for_end()
+        elif verb == "list":
+            connection.answer({"kind": "PodList", "metadata": {"resourceVersion": "1"}, "items": []})
+        else:
+            stream_of(line(version="2"))(connection, request)
+
+    assert connect(serve(handle)).resource("v1", "Pod").wait_until("ns/a", bool, timeout=3600).name == "a"
