@@ -70,6 +70,11 @@ class WatchStream(Protocol):
     unreadable_keys: Collection[ObjectKey] = ()
     """The keys of the objects whose events could not be decoded. A key that was itself unreadable is not included."""
 
+    @property
+    def pending_bytes(self) -> int:
+        """The size of the part of the next event that has arrived, or 0 if unknown. May be read from any thread."""
+        return 0
+
     @abstractmethod
     def __next__(self) -> WatchEvent: ...
 

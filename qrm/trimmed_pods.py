@@ -115,6 +115,10 @@ class _TrimmedStream(WatchStream):
     def __init__(self, stream: WatchStream) -> None:
         self._stream = stream
 
+    @property
+    def pending_bytes(self) -> int:
+        return self._stream.pending_bytes
+
     def __next__(self) -> WatchEvent:
         stream = self._stream
         try:

@@ -30,7 +30,7 @@ from informers.cache.status import ReflectorCounters, ReflectorStatus
 from informers.doubt import Doubt
 from informers.errors import ExpiredError
 from informers.key import ObjectKey
-from informers.list_watch import ListWatch, Versions, WatchEvent, WatchListSupport, WatchStream
+from informers.list_watch import WATCH_GRACE, ListWatch, Versions, WatchEvent, WatchListSupport, WatchStream
 from informers.objects.object import Object
 from informers.objects.resource_version import has_reached, is_numeric_version, is_older
 from informers.redaction import redact_record
@@ -105,6 +105,7 @@ class Reflector:
         self._stopped = False
         self._stream: WatchStream | None = None
         self._overdue = self._doubted = False  # why another thread has closed the current watch
+        self._pending_bytes, self._extended_to = 0, -math.inf  # see `_deadline`
         self._catch_up_due = self._replaying = False
         self._waiting = False
         self._counters = ReflectorCounters(self.name, _log)
@@ -571,6 +572,7 @@ class Reflector:
             self._core.on_open(self._clock.now())
             self._stream = stream
             self._overdue = self._doubted = False
+            self._pending_bytes = 0
             unwanted = self._stopped or self._catch_up_due
             self._condition.notify_all()  # tell the thread that closes silent watches about the new watch's deadline
         if unwanted:  # `stop` or `catch_up` was called while the stream was being opened
@@ -641,7 +643,7 @@ class Reflector:
                 if self._stopped:
                     return
                 now = self._clock.now()
-                deadline = self._deadline() if self._stream is not None and not self._overdue else None
+                deadline = self._deadline(self._stream, now) if self._stream is not None and not self._overdue else None
                 resync_due = next_resync is not None and next_resync <= now
                 stream = self._stream if deadline is not None and deadline <= now else None
                 if stream is not None:
@@ -656,9 +658,19 @@ class Reflector:
                 self._do_resync()
                 next_resync = self._next_resync()
 
-    def _deadline(self) -> float | None:
-        opened = self._core.opened_at
-        return opened + _REPLAY_SECONDS if self._replaying and opened is not None else self._core.deadline()
+    def _deadline(self, stream: WatchStream, now: float) -> float | None:
+        """Return the time at which the watch must be closed unless it makes progress."""
+        opened, deadline = self._core.opened_at, self._core.deadline()
+        if opened is None or deadline is None:
+            return None
+        if self._replaying:
+            return opened + _REPLAY_SECONDS
+        # On a slow link, one large event can take longer than the deadline. A new watch would start with the same event
+        # again, and so would never get past it. Therefore the deadline is extended while the event keeps arriving.
+        pending = stream.pending_bytes
+        if now >= max(deadline, self._extended_to) and pending not in (0, self._pending_bytes):
+            self._pending_bytes, self._extended_to = pending, now + WATCH_GRACE
+        return max(deadline, self._extended_to)
 
     def _next_resync(self) -> float | None:
         return self._clock.now() + self._resync * (0.9 + 0.2 * self._random()) if self._resync else None

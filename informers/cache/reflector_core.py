@@ -62,7 +62,7 @@ class ReflectorConfig:
 
     # Times in seconds, which only our own tests change.
     # The reflector closes a watch that delivers no event for this long after its requested timeout. An HTTP watch fails
-    # sooner by itself (see `WATCH_GRACE`), because it can tell a silent connection from a large event on a slow link.
+    # sooner by itself (see `WATCH_GRACE`), so this limit is for other sources.
     _watch_grace: float = 30.0
     _check_interval: float = 300.0  # how often the server's resourceVersion is checked while watches end on time
     _initial_silence: float = 30.0  # the longest pause between two objects of a list that is streamed through a watch

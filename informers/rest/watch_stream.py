@@ -33,7 +33,8 @@ class Lines:
 
     def __init__(self) -> None:
         self._parts: list[bytes] = []
-        self._size = 0
+        self.pending_bytes = 0
+        """The length of `pending`."""
 
     def feed(self, *pieces: bytes) -> list[bytes]:
         """Add bytes and return the complete lines. A line might keep its trailing newline. Empty lines are skipped."""
@@ -48,8 +49,8 @@ class Lines:
     def _split(self, data: bytes) -> list[bytes]:
         first, newline, rest = data.partition(b"\n")
         self._parts.append(first)
-        self._size += len(first)
-        if self._size > _LONGEST_LINE:
+        self.pending_bytes += len(first)
+        if self.pending_bytes > _LONGEST_LINE:
             self._parts.clear()  # free the huge line, which the traceback of the error below would keep in memory
             raise ValueError(f"a line is longer than {_LONGEST_LINE} bytes")
         if not newline:
@@ -57,7 +58,7 @@ class Lines:
         lines = [b"".join(self._parts), *rest.split(b"\n")]
         last = lines.pop()
         self._parts = [last] if last else []
-        self._size = len(last)
+        self.pending_bytes = len(last)
         return [line for line in lines if line]
 
     @property
@@ -127,6 +128,11 @@ class HttpWatchStream(WatchStream):
     def closed(self) -> bool:
         """Whether the stream has ended."""
         return self._closed
+
+    @property
+    def pending_bytes(self) -> int:
+        """See `WatchStream.pending_bytes`."""
+        return self._lines.pending_bytes
 
     def __next__(self) -> WatchEvent:
         while not self._closed:
