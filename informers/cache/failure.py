@@ -133,6 +133,7 @@ _BY_STATUS = {
     429: FailureKind.THROTTLED,
     502: FailureKind.UNAVAILABLE,
     503: FailureKind.UNAVAILABLE,
+    504: FailureKind.UNAVAILABLE,
 }
 
 

@@ -468,10 +468,9 @@ class Reflector:
 
     def _open(self, step: RequestWatch) -> WatchStream | None:
         self._begin_list(step.resource_version)
-        deadline = Deadline(min(self._request_timeout, self._core.open_timeout(self._clock.now())))
         try:
             if self._core.resumes:
-                latest = self._source.latest_version(timeout=deadline.left())
+                latest = self._source.latest_version(timeout=self._open_timeout())
                 if not self._core.may_resume(self._clock.now(), latest):
                     return None
             self._counters.counts["watches"] += 1
@@ -481,13 +480,16 @@ class Reflector:
                 allow_bookmarks=True,
                 send_initial_events=True if step.send_initial_events else None,
                 resource_version_match=step.resource_version_match,
-                timeout=deadline.left(),
+                timeout=self._open_timeout(),
             )
         except Exception as error:  # noqa: BLE001 - `ReflectorCore` decides how to react to every failure
             self._on_request_error(error)
             return None
         self._hold(stream)
         return stream
+
+    def _open_timeout(self) -> float:
+        return min(self._request_timeout, self._core.open_timeout(self._clock.now()))
 
     def _watch(self, step: RequestWatch) -> None:
         stream = self._open(step)

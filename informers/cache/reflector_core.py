@@ -239,18 +239,17 @@ class ReflectorCore:
         return RequestWatch(version, int(self._config.watch_timeout * (2 + self._random()) / 3), False, None)
 
     def open_timeout(self, now: float) -> float:
-        """Return the seconds that opening the requested watch may take, including the request for `may_resume`.
+        """Return the seconds that opening the requested watch may take. The request for `may_resume` has the same limit.
 
         The server may be silent for `watch_timeout` plus a grace period, whether a watch is open or is being opened.
-        After that time, the reflector must report a failure. The following attempts get more and more time, because the
-        server might merely be slow.
+        After that time, the reflector must report a failure. The following attempts are short, because a proxy might
+        send each of them to a hung server. Every fifth attempt has no limit, because the server might merely be slow.
         """
         if self.phase is not Phase.WATCHING:
             return math.inf
-        longest_silence = self._config.watch_timeout + WATCH_GRACE
         if self.failure is not None:
-            return longest_silence * (1 + self._backoff.failures)
-        return max(self._last_activity + longest_silence - now, WATCH_GRACE)
+            return math.inf if self._backoff.failures % 5 == 4 else 2 * WATCH_GRACE
+        return max(self._last_activity + self._config.watch_timeout + WATCH_GRACE - now, WATCH_GRACE)
 
     def _snapshot_version(self) -> str:
         if not self._config.prefer_stale or self._unavailable:

@@ -7,7 +7,7 @@ import pytest
 from informers import ReflectorConfig
 from informers.cache.failure import FailureKind
 from informers.cache.reflector_core import ReflectorCore, RequestList, RequestWatch
-from informers.errors import ConnectionReset, RequestTimeout, TooManyRequestsError
+from informers.errors import ApiError, ConnectionReset, RequestTimeout, TooManyRequestsError
 from tests.informers.cache.test_reflector_core import listed, next_request, streaming, watching
 
 
@@ -140,3 +140,21 @@ def test_a_streamed_list_may_be_interrupted_only_when_it_is_complete():
     assert not core.may_interrupt
     core.on_event(2, "BOOKMARK", "20", initial_events_end=True)
     assert core.may_interrupt
+
+
+def test_repeated_hangs_are_given_up_quickly_but_a_slow_server_gets_a_long_attempt_now_and_then():
+    core, now, timeouts = listed(), 0.0, []
+    for _ in range(6):
+        step, now = next_request(core, now)
+        assert isinstance(step, RequestWatch)
+        timeouts.append(core.open_timeout(now))
+        core.on_error(now, RequestTimeout("timed out"))
+    assert timeouts == [20, 10, 10, 10, math.inf, 10]
+
+
+def test_a_gateway_timeout_does_not_cause_a_list():
+    core = watching("10")
+    core.on_close(10)
+    core.next(10)
+    core.on_error(10, ApiError("<html>Gateway Time-out</html>", status=504))
+    assert next_request(core, 10)[0] == RequestWatch("10", 10, False, None)
