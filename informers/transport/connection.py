@@ -19,7 +19,7 @@ import socket
 import ssl
 import sys
 
-from informers.transport.exchange import Exchange
+from informers.transport.exchange import Exchange, Target
 from informers.transport.tls_session import TlsSession
 from workqueue.fork import after_fork, disown_socket
 
@@ -30,9 +30,9 @@ _LONGEST_WAIT = 86_400.0  # seconds; `poll` rejects much larger values
 class Connection:
     """A connection that owns an already connected socket. Only one thread at a time may use it."""
 
-    def __init__(self, sock: socket.socket) -> None:
+    def __init__(self, sock: socket.socket, target: Target | None = None) -> None:
         sock.setblocking(False)
-        self.socket = sock
+        self.socket, self.target = sock, target
         self._sessions: list[TlsSession] = []  # with an HTTPS proxy, the proxy's TLS session precedes the server's
         self._unsent = bytearray()
         self._decrypted = b""  # application data that arrived together with the end of a TLS handshake

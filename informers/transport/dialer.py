@@ -18,12 +18,12 @@ import ssl
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Any, Literal, NamedTuple
+from typing import Literal, NamedTuple
 from urllib.parse import urlsplit
 
 from informers.transport import socks
 from informers.transport.connection import Connection
-from informers.transport.exchange import Exchange
+from informers.transport.exchange import Exchange, Target
 from informers.transport.http11 import encode_request
 from informers.transport.proxy import Proxy
 from informers.transport.response import Response
@@ -100,13 +100,6 @@ class Address(NamedTuple):
         return self.authority.removesuffix(f":{self.port}") + f":{self.port}"
 
 
-class _Target(NamedTuple):
-    """One result of a DNS lookup, as the arguments for `socket.socket` and its method `connect`."""
-
-    family: int
-    address: tuple[Any, ...]
-
-
 class Dialer:
     """Opens connections to one server. Thread-safe. The constructor raises ConfigError if a certificate is invalid."""
 
@@ -124,7 +117,7 @@ class Dialer:
                 context.check_hostname = server.verify and server.assert_hostname is None
             if not server.verify:
                 _log.warning("%s: the certificate is not verified, so the connection is not secure", server.url)
-        self._failed: frozenset[_Target] = frozenset()  # the addresses at which the most recent attempt has failed
+        self._failed: tuple[Target, ...] = ()  # the addresses that have failed; the most recent failure comes last
         self._proxy_context = None
         if server.proxy is not None and self._first_hop.scheme == "https":
             # As in Go, the certificate settings for the server are also used for the connection to an HTTPS proxy.
@@ -160,29 +153,31 @@ class Dialer:
             targets = timed_out
         raise failure
 
-    def _look_up(self) -> list[_Target]:
+    def _look_up(self) -> list[Target]:
         """Return the addresses of the proxy if there is one, or else of the server. Failed addresses come last."""
         with self._blaming_the_proxy():
             try:
                 found = socket.getaddrinfo(self._first_hop.host, self._first_hop.port, type=socket.SOCK_STREAM)
             except UnicodeError as error:
                 raise socket.gaierror(str(error)) from error
-        targets = [_Target(family, address) for family, _, _, _, address in found]
-        failed = self._failed = self._failed.intersection(targets)
-        return sorted(targets, key=failed.__contains__)
+        targets = [Target(family, address) for family, _, _, _, address in found]
+        failed = self._failed = tuple(target for target in self._failed if target in targets)
+        return [*(target for target in targets if target not in failed), *failed]
 
-    def _attempt(self, exchange: Exchange, target: _Target, seconds: float) -> Connection:
-        """Connect to one address within `seconds`, and remember whether the address works."""
+    def avoid(self, target: Target) -> None:
+        """Try this address last from now on, until another address fails."""
+        self._failed = (*(other for other in self._failed if other != target), target)
+
+    def _attempt(self, exchange: Exchange, target: Target, seconds: float) -> Connection:
+        """Connect to one address within `seconds`, and remember a failure."""
         try:
             with exchange.limited_to(None if seconds == math.inf else seconds):
-                connection = self._connect_with_any_context(exchange, target)
+                return self._connect_with_any_context(exchange, target)
         except OSError:
-            self._failed |= {target}
+            self.avoid(target)
             raise
-        self._failed -= {target}
-        return connection
 
-    def _connect_with_any_context(self, exchange: Exchange, target: _Target) -> Connection:
+    def _connect_with_any_context(self, exchange: Exchange, target: Target) -> Connection:
         """Connect to one address.
 
         If the server's certificate cannot be verified, this method retries with each TLS context from
@@ -200,11 +195,11 @@ class Dialer:
         # such as an expired certificate.
         raise next((error for error in errors if error.verify_code != _SIGNATURE_FAILURE), errors[0])
 
-    def _connect(self, exchange: Exchange, target: _Target, context: ssl.SSLContext | None) -> Connection:
+    def _connect(self, exchange: Exchange, target: Target, context: ssl.SSLContext | None) -> Connection:
         connection = None
         try:
             with self._blaming_the_proxy():
-                connection = Connection(self._open_socket(exchange, target))
+                connection = Connection(self._open_socket(exchange, target), target)
                 if self._proxy is not None:
                     self._pass_proxy(exchange, connection, self._proxy)
             if context is not None:
@@ -230,7 +225,7 @@ class Dialer:
                 raise
             raise ProxyError(str(error)) from error
 
-    def _open_socket(self, exchange: Exchange, target: _Target) -> socket.socket:
+    def _open_socket(self, exchange: Exchange, target: Target) -> socket.socket:
         sock = socket.socket(target.family)
         try:
             for option in self._server.socket_options:

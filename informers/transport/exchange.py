@@ -14,7 +14,14 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import Any
+from typing import Any, NamedTuple
+
+
+class Target(NamedTuple):
+    """One result of a DNS lookup, as the arguments for `socket.socket` and its method `connect`."""
+
+    family: int
+    address: tuple[Any, ...]
 
 
 class Exchange:
@@ -33,6 +40,8 @@ class Exchange:
         """
         self.connected = False
         """Whether the connection is established, including TLS."""
+        self.target: Target | None = None
+        """The address to which the connection leads, once the connection is established."""
         self.is_reused = False
         """Whether the connection has carried an earlier request."""
         self.sent = False

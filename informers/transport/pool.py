@@ -66,7 +66,7 @@ class Pool:
         connection = connection or self._dialer.connect(exchange)
         try:
             exchange.attach(connection.socket)
-            exchange.connected = True
+            exchange.connected, exchange.target = True, connection.target
             exchange.remaining()
             exchange.sent = True
             connection.send(request)
@@ -85,15 +85,25 @@ class Pool:
         old, self._idle = self._idle, _IdleConnections()
         old.close()
 
-    def drop_idle_for_urgent(self) -> None:
-        """Use new connections for urgent requests."""
-        old, self._idle_for_urgent = self._idle_for_urgent, _IdleConnections()
-        old.close()
+    def on_timeout(self, exchange: Exchange) -> None:
+        """Report that a request has timed out. New connections prefer another address of the server, if there is one.
+
+        A leader tests its connection with each renewal of the Lease, and a new connection might lead to a hung server.
+        So the connections of urgent requests are replaced only if an urgent request has timed out.
+        """
+        if exchange.target is not None:
+            self._dialer.avoid(exchange.target)
+        if is_urgent():
+            self._drop_idle_for_urgent()
 
     def reset(self) -> None:
         """Use new connections from now on. A connection that is in use is closed when its request ends."""
         self.drop_idle()
-        self.drop_idle_for_urgent()
+        self._drop_idle_for_urgent()
+
+    def _drop_idle_for_urgent(self) -> None:
+        old, self._idle_for_urgent = self._idle_for_urgent, _IdleConnections()
+        old.close()
 
     def close(self) -> None:
         """Close the idle connections now, and the others when their requests end."""

@@ -227,10 +227,7 @@ class Transport:
             return ClientClosed(f"the client of {self.server} was closed during {call.method} {call.path}")
         error = translate(raised, exchange, self.server, call.verb, call.resource, call.key, is_write=call.is_write)
         if isinstance(error, RequestTimeout):
-            # A leader tests its connection with each renewal of the Lease, and a new connection might lead to the hung
-            # server. So the connections of urgent requests are replaced only if an urgent request has timed out.
-            if is_urgent():
-                self._credentials.endpoint.pool.drop_idle_for_urgent()
+            self._credentials.endpoint.pool.on_timeout(exchange)
             self.doubt.on_timeout()
         return error
 

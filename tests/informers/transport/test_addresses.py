@@ -2,7 +2,7 @@
 
 import socket
 import threading
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 import pytest
 
@@ -112,3 +112,11 @@ def test_a_handshake_that_hangs_is_given_up_because_a_load_balancer_may_choose_a
     server = serve_tls(answer)
     assert connect(server).raw("POST", "/x", timeout=TIMEOUT) == b"{}"
     assert len(server.asked) == 1
+
+
+def test_an_address_that_accepts_connections_but_does_not_respond_is_tried_last(serve_tls, connect, resolve_to):
+    mute = serve_tls(lambda connection, request: connection.wait_for_end())
+    client = connect(resolve_to(mute.port, serve_tls(answer).port))
+    with suppress(RequestTimeout):  # on a busy machine, even the handshake can time out
+        client.raw("GET", "/x", timeout=0.5)
+    assert client.raw("GET", "/x", timeout=TIMEOUT) == b"{}"
