@@ -532,7 +532,12 @@ class Reflector:
                 usable = all(self._event(event, stream) for event in events)
             if not usable:
                 return False
+            self._note_recovery()
         return True
+
+    def _note_recovery(self) -> None:
+        if self._core.phase is Phase.WATCHING and self._core.failure is None:
+            self._counters.record_watching()
 
     def _events(
         self, events: Sequence[WatchEvent], stream: WatchStream, extend: Callable[[Sequence[Delta]], None]
@@ -579,8 +584,8 @@ class Reflector:
             self._condition.notify_all()  # tell the thread that closes silent watches about the new watch's deadline
         if unwanted:  # `stop` or `catch_up` was called while the stream was being opened
             stream.close()
-        elif self._core.phase is Phase.WATCHING:
-            self._counters.record_watching()
+        else:
+            self._note_recovery()
 
     def _release(self, stream: WatchStream) -> None:
         with self._condition:
@@ -606,9 +611,7 @@ class Reflector:
             self._collect(kind, obj)
         elif verdict is Reaction.SNAPSHOT:
             self._kept |= set(stream.unreadable_keys)  # undecodable objects still exist, so the sink must keep them
-            if not self._fill(obj.resource_version):
-                return False
-            self._counters.record_watching()
+            return self._fill(obj.resource_version)
         elif verdict is Reaction.BOOKMARK:
             self._notify()
         return verdict is not Reaction.STALE

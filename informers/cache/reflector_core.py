@@ -174,6 +174,7 @@ class ReflectorCore:
         self._needs_check = True  # whether `may_resume` must be called before the next watch
         self._ended_on_time = False  # whether the server ended the most recent watch at the requested time
         self._was_interrupted = False  # whether `on_interrupted` was called since a watch last ended on time
+        self._silent_watches = 0  # how many watches have timed out since the last sign of life
         # The open stream
         self._collecting = False
         # True while the watch is sending synthetic ADDED events. If a watch starts from version "" or "0", the server
@@ -342,7 +343,10 @@ class ReflectorCore:
         assert isinstance(requested, RequestWatch)
         self._collecting = requested.send_initial_events
         self._needs_check = True
-        if not self._collecting:  # if the watch begins with a list, the failure lasts until that list is complete
+        # Opening a watch clears the last failure, with two exceptions. If the watch begins by streaming a list, the
+        # failure lasts until that list is complete. If several watches have opened and then stayed silent, the failure
+        # lasts until a watch delivers an event or ends on time.
+        if not self._collecting and self._silent_watches < 2:
             self.failure = None
         self._synthetic = requested.resource_version in _SYNTHETIC_FROM and not requested.send_initial_events
         self.opened_at = self._last_activity = self._last_initial = now
@@ -351,8 +355,7 @@ class ReflectorCore:
 
     def on_event(self, now: float, type_: str, version: str, *, initial_events_end: bool = False) -> Reaction:
         """Report an event of the current watch. ERROR events are reported with `on_error` instead."""
-        self._last_activity = now
-        self._received += 1
+        self._on_received(now, 1)
         if type_ == "BOOKMARK":
             return self._bookmark(now, version, initial_events_end)
         known = type_ in ("ADDED", "MODIFIED", "DELETED")
@@ -380,13 +383,18 @@ class ReflectorCore:
 
         `version` is the resourceVersion of the last change, and `added` says whether any change is an ADDED event.
         """
-        self._last_activity = now
-        self._received += count
+        self._on_received(now, count)
         if self._collecting:
             self._last_initial = now if added else self._last_initial
             return Reaction.COLLECT
         self.version = version or self.version
         return Reaction.APPLY
+
+    def _on_received(self, now: float, count: int) -> None:
+        self._last_activity, self._silent_watches = now, 0
+        self._received += count
+        if not self._collecting:
+            self.failure = None
 
     def _bookmark(self, now: float, version: str, initial_events_end: bool) -> Reaction:
         if not self._collecting:
@@ -434,6 +442,7 @@ class ReflectorCore:
             return
         if isinstance(self._requested, RequestWatch) and self._requested.send_initial_events:
             return  # the server has missed no deadline; see `deadline`
+        self._silent_watches += 1
         quiet = now - self._last_activity
         self.failure = Failure(FailureKind.SILENT, f"nothing received on the watch for {quiet:.0f} s")
 
@@ -460,7 +469,8 @@ class ReflectorCore:
         if self._collecting or self._watch_duration(now) < 0.9 * requested.timeout_seconds:
             self._end_watch(now, None)
             return
-        self.opened_at, self._short_watches = None, 0
+        self.opened_at = self.failure = None
+        self._short_watches = self._silent_watches = 0
         self._ended_on_time, self._was_interrupted = True, False
         self._backoff.record_success(math.inf)
         # A restore of etcd includes a restart of the API servers, which would have ended this watch early. So the

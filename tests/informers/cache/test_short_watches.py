@@ -158,3 +158,15 @@ def test_a_gateway_timeout_does_not_cause_a_list():
     core.next(10)
     core.on_error(10, ApiError("<html>Gateway Time-out</html>", status=504))
     assert next_request(core, 10)[0] == RequestWatch("10", 10, False, None)
+
+
+@pytest.mark.parametrize("progress", [lambda core: core.on_event(31, "BOOKMARK", "11"), lambda core: renew(core, 40)])
+def test_after_two_silent_watches_in_a_row_opening_a_watch_is_no_proof_of_recovery(progress):
+    core = watching()
+    for now in (15, 30):
+        core.on_silence(now)
+        core.next(now)
+        core.on_open(now)
+    assert core.failure.kind is FailureKind.SILENT
+    progress(core)
+    assert core.failure is None

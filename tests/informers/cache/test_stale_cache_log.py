@@ -65,3 +65,13 @@ def test_a_second_outage_within_a_minute_is_logged_too(watched, clock):
         clock.advance(2)
         assert logged() == [RECOVERED]
         clock.advance(2)
+
+
+def test_if_new_watches_are_silent_too_the_recovery_is_logged_only_with_the_next_event(watched):
+    source, logged = watched
+    source.drop_watches(RequestTimeout("timed out"))
+    logged()
+    source.drop_watches(RequestTimeout("timed out"))
+    assert [level for level, _ in logged()] == ["WARNING"]
+    source.add(pod("b"))
+    assert logged() == [RECOVERED]
