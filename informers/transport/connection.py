@@ -33,6 +33,8 @@ class Connection:
     def __init__(self, sock: socket.socket, target: Target | None = None) -> None:
         sock.setblocking(False)
         self.socket, self.target = sock, target
+        self.idle_since = 0.0
+        """The `time.monotonic` time at which the connection was last returned to its pool."""
         self._sessions: list[TlsSession] = []  # with an HTTPS proxy, the proxy's TLS session precedes the server's
         self._unsent = bytearray()
         self._decrypted = b""  # application data that arrived together with the end of a TLS handshake

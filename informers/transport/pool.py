@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+import time
 import weakref
 from collections.abc import Collection
 from contextlib import suppress
@@ -15,6 +17,12 @@ from informers.transport.urgency import is_urgent
 from workqueue.fork import after_fork
 
 _MAX_IDLE = 32
+_MAX_IDLE_SECONDS = 8.0
+"""How long an idle connection may be reused.
+
+The server of an idle connection might have hung in the meantime, and a request would then wait for its whole timeout,
+which is 30 s by default. With this limit, the last of those requests ends 38 s after the server has hung.
+"""
 
 
 class Pool:
@@ -61,7 +69,7 @@ class Pool:
         # request must not take the idle connection that the next Lease renewal needs. (The renewal would have to
         # reconnect, which costs two extra round trips.) An urgent stream therefore has a connection of its own.
         is_pooled = not (is_stream and is_urgent())
-        connection = idle.take() if is_pooled and may_reuse else None
+        connection = idle.take(math.inf if is_urgent() else _MAX_IDLE_SECONDS) if is_pooled and may_reuse else None
         exchange.is_reused = connection is not None
         connection = connection or self._dialer.connect(exchange)
         try:
@@ -122,18 +130,19 @@ class _IdleConnections:
         self._capacity = _MAX_IDLE
         weakref.finalize(self, _trim, self._connections, 0)  # closes the sockets even if the client is never closed
 
-    def take(self) -> Connection | None:
-        """Return a connection that the server has not closed, or None."""
+    def take(self, max_idle_seconds: float) -> Connection | None:
+        """Return a connection that was used recently and that the server has not closed, or None."""
         while True:
             try:
                 connection = self._connections.pop()
             except IndexError:
                 return None
-            if connection.is_idle():
+            if time.monotonic() - connection.idle_since <= max_idle_seconds and connection.is_idle():
                 return connection
             connection.close()
 
     def put(self, connection: Connection) -> None:
+        connection.idle_since = time.monotonic()
         self._connections.append(connection)
         if len(self._connections) > self._capacity:
             _trim(self._connections, self._capacity)

@@ -10,6 +10,7 @@ from tests.support.threads import Threads
 MODULES = (
     "informers.rest.wait_until",
     "informers.transport.exchange",
+    "informers.transport.pool",
     "informers.transport.transport",
     "workqueue.clock",
 )

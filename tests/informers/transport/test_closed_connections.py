@@ -2,10 +2,12 @@
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 
 import pytest
 
 from informers import ClientClosed, ConnectionReset
+from informers.transport.urgency import urgent
 from tests.informers.transport.conftest import Connection
 from tests.support.waiting import TIMEOUT
 
@@ -93,3 +95,16 @@ def test_a_read_that_we_have_aborted_is_not_repeated(serve, connect):
     with pytest.raises(ClientClosed):
         client.raw("GET", "/second")
     assert len(server.asked) == 2
+
+
+@pytest.mark.parametrize(("kind", "idle", "connections"), [(nullcontext, 7, 1), (nullcontext, 9, 2), (urgent, 60, 1)])
+def test_a_connection_that_has_been_idle_for_long_is_not_reused_except_for_a_lease(
+    serve, connect, request_time, kind, idle, connections
+):
+    server = serve(lambda connection, request: connection.answer({}))
+    client = connect(server)
+    with kind():
+        client.raw("GET", "/first")
+        request_time.advance(idle)
+        client.raw("GET", "/second")
+    assert server.connections == connections
