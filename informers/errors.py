@@ -517,11 +517,13 @@ class SyncError(InformersError):
     """A cache did not sync.
 
     The message names the cache and the reason. The attribute `reason` holds only the reason, or "" if it is unknown.
+    The attribute `is_failing` is True if the reason is an error, and False if the cache might merely need more time.
     """
 
-    def __init__(self, message: str, reason: str = "") -> None:
+    def __init__(self, message: str, reason: str = "", *, is_failing: bool = False) -> None:
         super().__init__(message)
         self.reason = reason
+        self.is_failing = is_failing
 
 
 class FIFOClosed(InformersError):

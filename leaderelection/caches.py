@@ -34,21 +34,27 @@ class Cache(Protocol):
         """
 
 
-def catch_up(caches: Sequence[Cache], stop: threading.Event, name: str) -> bool:
+def catch_up(caches: Sequence[Cache], stop: threading.Event, *, name: str, max_wait: float) -> bool:
     """Bring the caches up to date. Return False if `stop` is set before they are up to date.
 
     :param name: the name of the elector, for the log
+    :param max_wait: seconds after which any error of a cache ends the wait, so that another process can take over. A
+        cache without an error gets as long as it needs, because a large list would be just as slow in that process
     :raises SyncError: a cache was stopped, or has an error that someone has to fix, such as a missing permission
+    :raises SyncTimeout: a cache has another error after `max_wait` seconds
     """
     for cache in caches:
         cache.catch_up()
-    behind, next_warning = [*caches], Deadline(_LOG_INTERVAL)
+    behind, patience, next_warning = [*caches], Deadline(max_wait), Deadline(_LOG_INTERVAL)
     while behind:
         try:
             behind[0].wait_for_sync(WAKE_INTERVAL, fail_fast=True)
         except SyncTimeout as error:
             if stop.is_set():
                 return False
+            if error.is_failing and patience.left() == 0:
+                message = f"the caches have not caught up within {max_wait:g} s: {error.reason}"
+                raise SyncTimeout(message, error.reason, is_failing=True) from None
             if next_warning.left() == 0:
                 next_warning = Deadline(_LOG_INTERVAL)
                 _log.warning("%s: elected, but still waiting for the caches to catch up: %s", name, error.reason)

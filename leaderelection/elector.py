@@ -87,7 +87,7 @@ class LeaderElector:
     :param caches: the informer factories or informers that the worker reads. Their watches might have stalled while
         this process was a candidate, so the worker starts only when they have caught up with the server. If a cache has
         an error that someone has to fix, such as a missing permission, `run` releases the lock and raises
-        `WorkerFailed`
+        `WorkerFailed`. The same happens if a cache has any error after two lease durations
     :param on_stopped_leading: called once per term, after the worker has returned and before the lock is released
     :param on_new_leader: called once per term with the identity of the leader, even if the leader is this process
     :param on_event: called with each `ElectionEvent`
@@ -386,7 +386,7 @@ class LeaderElector:
 
     def _work(self, leadership: Leadership) -> None:
         try:
-            if catch_up(self._caches, leadership.stop, self.name):
+            if catch_up(self._caches, leadership.stop, name=self.name, max_wait=2 * self.config.lease_duration):
                 not_coroutine(self._on_started_leading(leadership), "on_started_leading")
         except BaseException as error:  # noqa: BLE001 - raised again by run
             _log.error("%s: the worker of term %s failed", self.name, leadership.number, exc_info=error)

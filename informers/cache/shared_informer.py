@@ -506,11 +506,13 @@ class SharedInformer:
                 return
             except InformerStopped as error:
                 message = self._inherited or f"{self.name}: the informer was stopped before it had synced"
-                raise SyncError(message) from error
+                raise SyncError(message, is_failing=True) from error
             except Timeout:
                 reason = self._sync_reason()
                 if left is not None and left <= LOG_INTERVAL:
-                    raise SyncTimeout(f"{self.name} did not sync within {timeout:g} s: {reason}", reason) from None
+                    message = f"{self.name} did not sync within {timeout:g} s: {reason}"
+                    is_failing = not self._running or any(each.failure for each in self._reflectors.values())
+                    raise SyncTimeout(message, reason, is_failing=is_failing) from None
                 _log.warning("%s: still waiting for the first sync: %s", self.name, reason)
 
     @checked
@@ -621,7 +623,7 @@ class SharedInformer:
         handled = FailureKind.SCOPE if self._cluster_source is not None else None
         reason = "; ".join(failure.message for failure in permanent if failure.kind is not handled)
         if reason and not self.is_current():
-            raise SyncError(f"{self.name} cannot sync: {reason}", reason)
+            raise SyncError(f"{self.name} cannot sync: {reason}", reason, is_failing=True)
 
     def _sync_reason(self) -> str:
         if not self._running:

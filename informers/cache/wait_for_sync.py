@@ -88,7 +88,8 @@ def _combine_errors(failures: Sequence[SyncError], informers: Sequence[Syncing],
         f"{informer.name} {outcome}: {error.reason}" if isinstance(error, SyncTimeout) else str(error)
         for informer, error in zip(informers, failures, strict=True)
     ]
-    return kind("; ".join(texts), "; ".join(error.reason for error in failures if error.reason))
+    reasons = "; ".join(error.reason for error in failures if error.reason)
+    return kind("; ".join(texts), reasons, is_failing=any(error.is_failing for error in failures))
 
 
 class ChangeSignal:

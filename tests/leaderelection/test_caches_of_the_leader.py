@@ -5,8 +5,16 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from informers import Client, ForbiddenError, ReflectorConfig, ServiceUnavailableError, SharedInformerFactory
-from leaderelection import LeaderElector, MemoryLock, WorkerFailed
+from informers import (
+    Client,
+    ForbiddenError,
+    ReflectorConfig,
+    ServiceUnavailableError,
+    SharedInformerFactory,
+    SyncTimeout,
+)
+from leaderelection import Config, LeaderElector, MemoryLock, WorkerFailed
+from leaderelection.caches import catch_up
 from pysedna.testing import FakeClient
 from tests.support.balancer import Balancer
 from tests.support.waiting import TIMEOUT, eventually
@@ -76,3 +84,37 @@ def test_a_leader_that_waits_for_its_caches_says_why_and_can_be_stopped(elector_
 def test_something_other_than_a_list_of_caches_is_rejected_early(wrong):
     with pytest.raises(TypeError, match="caches"):
         LeaderElector(MemoryLock(), "a", on_started_leading=print, caches=wrong(SharedInformerFactory(FakeClient())))
+
+
+@pytest.mark.parametrize("problem", ["etcd is down", "the informer was not started"])
+def test_a_leader_whose_caches_keep_failing_releases_the_lock_after_two_lease_durations(request_time, problem):
+    client, lock = FakeClient(), MemoryLock()
+    factory = SharedInformerFactory(client)
+    factory.informer(SECRET)
+    client.fail_next("list", "Secret", ServiceUnavailableError(problem), times=1000)
+    if problem == "etcd is down":
+        factory.start()
+    config = Config(3600, 3000, 1000)
+    elector = LeaderElector(lock, "a", config, on_started_leading=lambda _: pytest.fail("works"), caches=[factory])
+    with ThreadPoolExecutor(1) as pool:
+        running = pool.submit(elector.run, threading.Event())
+        eventually(lambda: request_time.advance(3600) or running.done())
+    factory.stop()
+    with pytest.raises(WorkerFailed, match=f"have not caught up within 7200 s: .*{problem}"):
+        running.result()
+    assert lock.get(TIMEOUT).holder == ""
+
+
+def test_a_long_list_without_an_error_does_not_end_the_term():
+    class LargeCache:
+        waits = 0
+
+        def catch_up(self):
+            pass
+
+        def wait_for_sync(self, timeout=None, *, fail_fast=False):
+            self.waits += 1
+            if self.waits < 5:
+                raise SyncTimeout("not yet", "listing")
+
+    assert catch_up([LargeCache()], threading.Event(), name="a", max_wait=0.0)
