@@ -240,7 +240,7 @@ class ReflectorCore:
         return RequestWatch(version, int(self._config.watch_timeout * (2 + self._random()) / 3), False, None)
 
     def open_timeout(self, now: float) -> float:
-        """Return the seconds that opening the requested watch may take. The request for `may_resume` has the same limit.
+        """Return the seconds that the next watch request may take. The request for `may_resume` has the same limit.
 
         The server may be silent for `watch_timeout` plus a grace period, whether a watch is open or is being opened.
         After that time, the reflector must report a failure. The following attempts are short, because a proxy might

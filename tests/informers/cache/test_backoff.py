@@ -17,7 +17,6 @@ from informers.errors import (
     ExpiredError,
     ForbiddenError,
     InternalError,
-    ServerTimeoutError,
     TlsError,
     UnauthorizedError,
 )

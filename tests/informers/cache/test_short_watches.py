@@ -8,7 +8,11 @@ from informers import ReflectorConfig
 from informers.cache.failure import FailureKind
 from informers.cache.reflector_core import ReflectorCore, RequestList, RequestWatch
 from informers.errors import ApiError, ConnectionReset, RequestTimeout, TooManyRequestsError
+from informers.testing import Fault
+from informers.testing.fake_watch import FakeWatch
 from tests.informers.cache.test_reflector_core import listed, next_request, streaming, watching
+from tests.informers.events import pod
+from tests.informers.recording_list_watch import RecordingListWatch
 
 
 def renew(core, now):
@@ -170,3 +174,18 @@ def test_after_two_silent_watches_in_a_row_opening_a_watch_is_no_proof_of_recove
     assert core.failure.kind is FailureKind.SILENT
     progress(core)
     assert core.failure is None
+
+
+@pytest.mark.parametrize("watch_list", [False, True], ids=["watch", "streamed list"])
+def test_a_watch_is_not_cut_while_a_large_event_keeps_arriving(informers, clock, monkeypatch, watch_list):
+    source = RecordingListWatch([pod("a")], clock=clock)
+    source.stall()
+    informers(source, ReflectorConfig(watch_list=watch_list), clock=clock, random=lambda: 0.0).start()
+    source.wait_for_requests("watch", 1)
+    source.inject(Fault.HALF_OPEN)
+    for arrived in range(1, 20):
+        monkeypatch.setattr(FakeWatch, "pending_bytes", arrived)
+        clock.advance(5)
+    assert len(source.requests("watch")) == 1
+    clock.advance(5)
+    source.wait_for_requests("watch", 2)

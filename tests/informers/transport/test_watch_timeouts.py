@@ -1,11 +1,10 @@
 """A watch over HTTP times out if the server neither ends it on time nor sends anything."""
 
-import json
 import threading
 
 import pytest
 
-from informers import ReflectorConfig, RequestTimeout
+from informers import RequestTimeout
 from informers.transport.urgency import urgent
 from tests.informers.transport.test_watch import line, stream_of
 from tests.support.waiting import TIMEOUT, eventually
@@ -84,29 +83,9 @@ def test_wait_until_repeats_a_request_that_hangs(serve, connect, monkeypatch, ha
     assert connect(serve(handle)).resource("v1", "Pod").wait_until("ns/a", bool, timeout=3600).name == "a"
 
 
-@pytest.mark.parametrize("watch_list", [False, True], ids=["watch", "streamed list"])
-def test_an_informer_does_not_cut_a_large_event_that_arrives_slowly(serve, connect, informers, clock, watch_list):
-    event, asked = line(version="2"), threading.Semaphore(0)
-    end = {"metadata": {"resourceVersion": "2", "annotations": {"k8s.io/initial-events-end": "true"}}}
-
-    def handle(connection, request):
-        if "watch=" not in request.path:
-            return connection.answer({"kind": "PodList", "metadata": {"resourceVersion": "1"}, "items": []})
-        connection.start_chunks()
-        for piece in (*(event[number : number + 1] for number in range(20)), event[20:]):
-            asked.acquire(timeout=TIMEOUT)
-            connection.chunk(piece)
-        connection.chunk(json.dumps({"type": "BOOKMARK", "object": end}).encode() + b"\n")
-        return connection.wait_for_end()
-
-    source = connect(serve(handle)).resource("v1", "Pod").list_watch()
-    informer = informers(source, ReflectorConfig(watch_list=watch_list), clock=clock, random=lambda: 0.0)
-    informer.start()
-    stream = eventually(lambda: informer._reflectors[None]._stream)
-    for number in range(1, 21):
-        asked.release()
-        eventually(lambda number=number: stream.pending_bytes == number or stream.closed)
-        clock.advance(5)
-        assert not stream.closed
-    asked.release()
-    eventually(lambda: "ns/a" in informer.lister)
+def test_a_watch_shows_how_much_of_its_next_event_has_arrived(serve, connect):
+    with connect(serve(stream_of(line() + line()[:20], end=b""))).resource("v1", "Pod").watch() as stream:
+        reader = threading.Thread(target=list, args=(stream,))
+        reader.start()
+        eventually(lambda: stream.pending_bytes == 20)
+    reader.join()
