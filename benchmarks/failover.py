@@ -269,5 +269,8 @@ def _change_other_objects(setting: Setting, servers: list[ApiServer], *, extra: 
 
 def _is_expired(server: ApiServer, watch: str) -> bool:
     with server.request("GET", watch) as connection:
-        event = json.loads(connection.getresponse().readline())
+        response = connection.getresponse()
+        if response.status != 200:  # a server answers 429 while it fills its watch cache for a new kind
+            return False
+        event = json.loads(response.readline())
     return bool(event["type"] == "ERROR" and event["object"]["code"] == 410)
