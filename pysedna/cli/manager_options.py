@@ -68,7 +68,8 @@ _OPTIONS = (
         type=float,
         default=15.0,
         metavar="SECONDS",
-        help="Longest duration of a watch. A longer watch needs fewer requests, but notices a hung API server later.",
+        help="Longest duration of a watch, from 5 to 3600. "
+        "A longer watch needs fewer requests, but notices a hung API server later.",
     ),
     click.option(
         "--leader-elect/--no-leader-elect",
