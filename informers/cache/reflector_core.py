@@ -48,8 +48,10 @@ class ReflectorConfig:
 
     `watch_timeout` is the longest duration of one watch, in seconds. The server ends each watch after between two
     thirds of this time and the full time, and the reflector opens the next watch at once. If the server hangs, the
-    reflector notices that within `watch_timeout` plus 5 seconds. Keep the value below the idle timeout of your load
-    balancer. With the default value, each watched kind and namespace costs five requests per minute.
+    reflector gives up the watch within `watch_timeout` plus 5 seconds. The other reflectors of the same client then
+    resume their watches too, and report an error if that fails, at the earliest 5 seconds later. Keep the value below
+    the idle timeout of your load balancer. With the default value, each watched kind and namespace costs five requests
+    per minute.
 
     :raises ValueError: `page_size` is negative, or `watch_timeout` is not between 5 and 3600
     """
