@@ -36,6 +36,8 @@ class Pod:
     """The highest priority that the pod may have."""
     starting: bool = False
     """Whether a container may start at any moment, because the pod is pending or a container awaits a restart."""
+    guaranteed: bool = False
+    """Whether the kubelet protects the pod from the OOM killer, because the pod is Guaranteed or node-critical."""
     priority: int = field(init=False)
     """The OOM priority that the pod gets on the node. It is derived from the other fields."""
     problem: str = field(init=False)
@@ -78,4 +80,6 @@ class Pod:
             critical=priority_class in _SYSTEM_CLASSES or MIRROR_KEY in annotations,
             ceiling=ceilings.for_pod(namespace, annotations),
             starting=status.get("phase") == "Pending" or (status.get("phase") == "Running" and waiting),
+            # A status that was written by hand might lack the QoS class. Assume the class that needs the most care.
+            guaranteed=status.get("qosClass", "Guaranteed") == "Guaranteed" or priority_class == "system-node-critical",
         )

@@ -136,6 +136,13 @@ class OomPriority(int):
         return cls(level.band[0] if parsed is None else parsed)
 
 
+class AutomaticPriority(OomPriority):
+    """A priority that no annotation has asked for: the default, or the priority of a critical pod.
+
+    Such a priority can be lower on a particular node; see `qrm.oom.automatic`.
+    """
+
+
 def priority_of(
     annotations: Mapping[str, str], *, ceiling: int = LAST, critical: bool = False, node_critical: bool = False
 ) -> tuple[OomPriority, str]:
@@ -145,7 +152,8 @@ def priority_of(
 
     An integer outside the range that the pod's QoS level allows is replaced by the nearest priority in that range. Any
     other invalid value is treated as unset. A critical pod without a valid priority gets `LAST`. A node-critical pod
-    gets `IGNORED` instead, because the kubelet already protects it.
+    gets `IGNORED` instead, because the kubelet already protects it. These two priorities, and the priority of a pod
+    without annotations, are instances of `AutomaticPriority`.
 
     No pod gets a priority above `ceiling`. A pod may opt out of priorities, by asking for `IGNORED`, only if `ceiling`
     is 300. The reason is that a pod that opts out keeps the `oom_score_adj` that the kubelet gave it, which is very low
@@ -168,9 +176,11 @@ def priority_of(
     else:
         # `source` names what the pod asked for, for the error message. It is "" if the pod has no QoS level annotation.
         requested, source = default, annotations.get(LEVEL_KEY, "")
+    is_automatic = parsed is None and (critical or node_critical or not (problem or LEVEL_KEY in annotations))
+    kind = AutomaticPriority if is_automatic else OomPriority
     needed = LAST if requested == IGNORED else requested
     if needed <= ceiling:
-        return OomPriority(requested), problem
+        return kind(requested), problem
     if source and not problem:
         problem = f"{source} needs a ceiling of {needed}, but the namespace has the ceiling {ceiling} (see --ceiling)"
-    return OomPriority(min(default, ceiling) if parsed == IGNORED else ceiling), problem
+    return kind(min(default, ceiling) if parsed == IGNORED else ceiling), problem

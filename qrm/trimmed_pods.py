@@ -46,7 +46,7 @@ def trim(obj: Object) -> Object:
         "containers": [],
         "resources": {"requests": {"memory": str(memory_request(obj))}},
     }
-    pod["status"] = _texts(status, "phase", "message") | {
+    pod["status"] = _texts(status, "phase", "message", "qosClass") | {
         "conditions": [_texts(each, "message") for each in status.get("conditions") or () if each.get("message")],
         "containerStatuses": _active_containers(status),
     }

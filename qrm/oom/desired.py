@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Set
 from dataclasses import dataclass
 
+from qrm.oom.automatic import effective_priority
 from qrm.pods import Pod
 from qrm.qos import IGNORED
 
@@ -14,14 +15,14 @@ def desired_entries(pods: Iterable[Pod], resolver: Callable[[str], int | None]) 
 
     :param resolver: returns the cgroup ID of a container, or None if it has no cgroup
     """
-    entries: dict[int, int] = {}
-    for pod in pods:
-        if pod.priority != IGNORED:
-            for container in pod.containers.values():
-                cgroup = resolver(container)
-                if cgroup is not None:
-                    entries[cgroup] = pod.priority
-    return entries
+    running = [pod for pod in pods if pod.containers and pod.priority != IGNORED]
+    effective = effective_priority(running)
+    return {
+        cgroup: effective(pod.priority)
+        for pod in running
+        for container in pod.containers.values()
+        if (cgroup := resolver(container)) is not None
+    }
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from informers.objects import parse_quantity
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
+from qrm.oom.automatic import effective_priority
 from qrm.oom.order import EXEMPT, Container, kubelet_score_adj, points
 from qrm.pods import Pod
 from qrm.qos import LAST
@@ -22,6 +24,8 @@ def explain(containers: Iterable[Container], total: int) -> str:
         return points(container.used, container.highest, total)
 
     everyone = sorted(containers, key=native_points, reverse=True)
+    effective = effective_priority(everyone)
+    everyone = [replace(each, priority=effective(each.priority)) for each in everyone]
     order = sorted((each for each in everyone if each.priority_applies), key=lambda each: each.priority)
     if order:
         rows = [(each.name, each.priority, each.used, _reason(order, place)) for place, each in enumerate(order)]

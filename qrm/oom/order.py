@@ -26,6 +26,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
+from qrm.oom.automatic import effective_priority
 from qrm.qos import IGNORED, LAST
 
 EXEMPT = -1000
@@ -101,6 +102,11 @@ class Container:
         return max(self.raised, default=self.native)
 
     @property
+    def guaranteed(self) -> bool:
+        """Whether the kubelet protects the container from the OOM killer, as it does in a Guaranteed pod."""
+        return self.native == GUARANTEED
+
+    @property
     def priority_applies(self) -> bool:
         """Whether the OOM priority has an effect: the pod has not opted out, and the kernel may kill the container."""
         return self.priority != IGNORED and self.native != EXEMPT
@@ -109,9 +115,10 @@ class Container:
 def next_victims(containers: Iterable[Container]) -> set[Container]:
     """Return the containers with the lowest priority, or an empty set if all containers have the same priority."""
     ordered = [container for container in containers if container.priority_applies]
-    lowest = min((container.priority for container in ordered), default=LAST)
-    victims = {container for container in ordered if container.priority == lowest}
-    return victims if any(container.priority > lowest for container in ordered) else set()
+    effective = effective_priority(ordered)
+    lowest = min((effective(container.priority) for container in ordered), default=LAST)
+    victims = {container for container in ordered if effective(container.priority) == lowest}
+    return victims if len(victims) < len(set(ordered)) else set()
 
 
 def adjustments(
@@ -134,7 +141,8 @@ def adjustments(
     """
     ordered = [container for container in containers if container.priority_applies]
     victims = next_victims(ordered)
-    if not victims and not any(each != IGNORED and each < one.priority for one in ordered[:1] for each in starting):
+    lowest = min((container.priority for container in ordered), default=IGNORED)
+    if not victims and not any(IGNORED < each < lowest for each in starting):
         return {}
     pods: dict[str, list[Container]] = {}
     for container in ordered:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import TYPE_CHECKING
 
+from qrm.oom.automatic import effective_priority
 from qrm.oom.order import Container
 from qrm.qos import IGNORED
 
@@ -39,7 +40,8 @@ def judge(kill: Kill, containers: Iterable[Container]) -> KillVerdict:
     if victim is None:
         command = f"{kill.command} (process {kill.pid})" if kill.command else f"process {kill.pid}"
         return KillVerdict(f"the kernel killed {command}, which belongs to no pod")
-    text = f"the kernel killed {victim.name} (priority {victim.priority})"
+    effective = effective_priority(containers)
+    text = f"the kernel killed {victim.name} (priority {effective(victim.priority)})"
     candidates = [container for container in containers if kill.limit and _is_below(container.cgroup, kill.limit)]
     of_pod = kill.limit == victim.cgroup.rpartition("/")[0] and all(
         container.uid == victim.uid for container in candidates
@@ -47,12 +49,15 @@ def judge(kill: Kill, containers: Iterable[Container]) -> KillVerdict:
     if of_pod or (kill.limit and _is_below(kill.limit, victim.cgroup)):
         return KillVerdict(f"{text}: it reached its own memory limit", victim, own_limit=True)
     less_important = [
-        container for container in candidates if container.priority_applies and container.priority < victim.priority
+        container
+        for container in candidates
+        if container.priority_applies and effective(container.priority) < effective(victim.priority)
     ]
     if not less_important or victim.priority == IGNORED:
         return KillVerdict(text, victim)
     spared = min(less_important, key=lambda container: container.priority)
-    return KillVerdict(f"{text} although {spared.name} (priority {spared.priority}) was running", victim, spared)
+    text += f" although {spared.name} (priority {effective(spared.priority)}) was running"
+    return KillVerdict(text, victim, spared)
 
 
 def _victim(kill: Kill, containers: Collection[Container]) -> Container | None:

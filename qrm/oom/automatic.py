@@ -1,0 +1,48 @@
+"""Keep the priorities that nobody has asked for from endangering Guaranteed pods.
+
+A critical pod, such as the cluster's DNS, gets the priority 300 without an annotation. To kill a Guaranteed pod before
+that critical pod, the agent has to take away the protection that the kubelet has given to the Guaranteed pod. A leak in
+a program of the host would then kill the Guaranteed pod, although the kernel alone would have killed the leak.
+
+So an automatic priority is lowered to the priority of a Guaranteed pod, and the kernel's own rules decide between the
+two pods. There are two exceptions, in which annotations have already taken the Guaranteed pod's protection away: the
+pod has asked for a negative priority, or another pod has asked for a higher priority.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Protocol
+
+from qrm.qos import IGNORED, LAST, AutomaticPriority
+
+
+class Ranked(Protocol):
+    """A running pod or container."""
+
+    @property
+    def priority(self) -> int: ...
+    @property
+    def guaranteed(self) -> bool: ...
+
+
+def effective_priority(running: Iterable[Ranked]) -> Callable[[int], int]:
+    """Return a function that converts the priority of a pod to the priority that the pod has on this node.
+
+    :param running: all pods or containers that run on the node
+    """
+    ranked = [each for each in running if each.priority != IGNORED]
+    highest_requested = max((each.priority for each in ranked if not _is_automatic(each.priority)), default=IGNORED)
+    protected = (
+        each.priority
+        for each in ranked
+        if each.guaranteed
+        and each.priority >= highest_requested
+        and (each.priority >= 0 or _is_automatic(each.priority))
+    )
+    limit = min(protected, default=LAST)
+    return lambda priority: min(priority, limit) if _is_automatic(priority) else priority
+
+
+def _is_automatic(priority: int) -> bool:
+    return isinstance(priority, AutomaticPriority)

@@ -1,0 +1,155 @@
+"""Whatever leaks, the agent does not endanger Guaranteed pods. The kernel is simulated by its formula."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import replace
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from qrm.ceilings import MIRROR_KEY, Ceilings
+from qrm.oom.desired import desired_entries
+from qrm.oom.explain import explain
+from qrm.oom.order import Container, adjustments, kubelet_score_adj, points
+from qrm.oom.verdict import judge
+from qrm.pods import Pod
+from qrm.qos import ENHANCEMENT_KEY, IGNORED, LEVEL_KEY, AutomaticPriority
+from tests.qrm.oom.test_verdict import kill
+
+MIB = 1 << 20
+TOTAL = 1000 * MIB
+CLUSTER_CRITICAL, NODE_CRITICAL, STATIC = "system-cluster-critical", "system-node-critical", "static"
+
+
+def pod(name: str, qos_class: str, kind: str = "", priority: int | None = None, ceiling: int = 300) -> Pod:
+    """A running pod. `kind` is a priority class, or STATIC."""
+    annotations = {MIRROR_KEY: "hash"} if kind == STATIC else {}
+    if priority is not None:
+        level = ("reclaimed", "shared", "dedicated", "system")[max(0, min(priority // 100 + 1, 3))]
+        annotations |= {LEVEL_KEY: f"{level}_cores", ENHANCEMENT_KEY: json.dumps({"oom_priority": str(priority)})}
+    container = {"name": "main", "containerID": name, "state": {"running": {}}}
+    obj = {
+        "metadata": {"namespace": "ns", "name": name, "uid": name, "annotations": annotations},
+        "spec": {"priorityClassName": kind},
+        "status": {"qosClass": qos_class, "containerStatuses": [container]},
+    }
+    return Pod.from_object(obj, Ceilings(others=ceiling))
+
+
+def container(name: str, qos_class: str, mib: int = 10, kind: str = "", *others: int | None) -> Container:
+    """The container of a `pod` that uses as much memory as it requests."""
+    native = kubelet_score_adj(qos_class, request=mib * MIB, capacity=TOTAL, node_critical=kind == NODE_CRITICAL)
+    return Container(name, pod(name, qos_class, kind, *others).priority, native, mib * MIB, uid=name)
+
+
+def host_program(score_adj: int = 0) -> Container:
+    return Container("host", IGNORED, score_adj)
+
+
+def kills(node: Sequence[Container], leak: Container, *, agent: bool = True) -> list[Container]:
+    """Let `leak` take all free memory until it is killed. Return the killed containers in order."""
+    others, killed = list(node), []
+    while True:
+        grown = replace(leak, used=TOTAL - sum(each.used for each in others))
+        values = adjustments([*others, grown]) if agent else {}
+        victim = max([*others, grown], key=lambda each: points(each.used, values.get(each, each.native), TOTAL))
+        if victim is grown:
+            return [*killed, leak]
+        others.remove(victim)
+        killed.append(victim)
+
+
+DNS = container("dns", "Burstable", 7, CLUSTER_CRITICAL)
+WEB = container("web", "Burstable", 50)
+DATABASE = container("database", "Guaranteed", 200)
+
+
+def annotated(base: Container, priority: int) -> Container:
+    return replace(base, priority=pod(base.name, "", priority=priority).priority)
+
+
+@pytest.mark.parametrize(
+    ("node", "leak", "expected"),
+    [
+        ([DNS, WEB, DATABASE], host_program(), "dns web host"),
+        ([DNS, DATABASE], container("proxy", "Burstable", 0, NODE_CRITICAL), "dns proxy"),
+        ([DNS, annotated(DATABASE, 199)], container("proxy", "Burstable", 0, NODE_CRITICAL), "dns proxy"),
+        ([DNS, annotated(DATABASE, 199)], container("opted-out", "BestEffort", 0, "", IGNORED), "opted-out"),
+        ([DNS, annotated(DATABASE, 199), WEB], host_program(), "web dns host"),
+        ([DNS, annotated(DATABASE, -80)], WEB, "database web"),
+        ([annotated(DNS, 300), DATABASE], container("proxy", "Burstable", 0, NODE_CRITICAL), "database dns proxy"),
+        ([WEB], replace(DNS, native=1000), "web dns"),
+    ],
+)
+def test_what_is_killed_for_each_kind_of_leak(node: list[Container], leak: Container, expected: str) -> None:
+    assert [each.name for each in kills(node, leak)] == expected.split()
+
+
+def containers(
+    priorities: st.SearchStrategy[int | None], ceilings: Sequence[int]
+) -> st.SearchStrategy[list[Container]]:
+    """A node, as a list of containers. The last container is the one that leaks."""
+    pods = st.tuples(
+        st.sampled_from(["Guaranteed", "Burstable", "BestEffort"]),
+        st.integers(1, 160),
+        st.sampled_from(["", "", CLUSTER_CRITICAL, NODE_CRITICAL, STATIC]),
+        priorities,
+        st.sampled_from(ceilings),
+    )
+    drawn = st.lists(pods, min_size=2, max_size=6).map(
+        lambda node: [container(str(n), *each) for n, each in enumerate(node)]
+    )
+    leaks = st.lists(st.sampled_from([0, -250, -900, -999]).map(host_program), max_size=1)
+    return st.builds(lambda node, leak: [*node, *leak], drawn, leaks)
+
+
+UNANNOTATED = containers(st.none(), [-50, 0, 0, 199, 300, 300])
+ANNOTATED = containers(st.none() | st.sampled_from([IGNORED, 300]) | st.integers(-100, 299), [300])
+
+
+@given(UNANNOTATED)
+def test_without_annotations_a_guaranteed_pod_that_survives_without_the_agent_survives_with_it(
+    node: list[Container],
+) -> None:
+    *others, leak = node
+    only_with_the_agent = set(kills(others, leak)) - set(kills(others, leak, agent=False))
+    assert not [each for each in only_with_the_agent if each.guaranteed and each != leak]
+
+
+@given(ANNOTATED)
+def test_annotated_pods_die_in_order_whatever_leaks(node: list[Container]) -> None:
+    *others, leak = node
+    running = {each for each in node if each.priority_applies and not isinstance(each.priority, AutomaticPriority)}
+    for victim in filter(running.__contains__, kills(others, leak)):
+        assert victim.priority == min(each.priority for each in running)
+        running.remove(victim)
+
+
+@pytest.mark.parametrize(
+    ("others", "expected"),
+    [
+        pytest.param([pod("a", "Burstable")], 300, id="no Guaranteed pod"),
+        pytest.param([pod("a", "Guaranteed"), pod("b", "Burstable", priority=-80)], 0, id="unannotated"),
+        pytest.param([pod("a", "Guaranteed", priority=199), pod("b", "Guaranteed")], 199, id="the most important"),
+        pytest.param([pod("a", "Guaranteed", priority=-80)], 300, id="asks to be killed first"),
+        pytest.param([pod("a", "Guaranteed"), pod("b", "Burstable", priority=50)], 300, id="outranked anyway"),
+        pytest.param([pod("a", "Guaranteed", ceiling=-50)], -50, id="below a negative ceiling"),
+        pytest.param([pod("a", "Guaranteed", NODE_CRITICAL)], 300, id="has no priority"),
+        pytest.param([replace(pod("a", "Guaranteed"), containers={})], 300, id="does not run"),
+    ],
+)
+def test_the_entry_of_a_critical_pod_is_not_higher_than_that_of_a_protected_guaranteed_pod(
+    others: list[Pod], expected: int
+) -> None:
+    entries = desired_entries([pod("dns", "Burstable", CLUSTER_CRITICAL), *others], {"dns": 1}.get)
+    assert entries == {1: expected}
+
+
+def test_reports_use_the_priority_that_a_critical_pod_has_on_the_node() -> None:
+    node = [replace(DNS, cgroup="/a/dns", processes={7: 0}), replace(DATABASE, cgroup="/b/database")]
+    verdict = judge(kill(7, limit="/"), node)
+    assert (verdict.text, verdict.spared) == ("the kernel killed dns (priority 0)", None)
+    assert explain(node, TOTAL).splitlines()[2].split()[:4] == ["1.", "dns", "priority", "0"]
