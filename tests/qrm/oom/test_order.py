@@ -87,7 +87,7 @@ def test_pods_with_equal_priorities_keep_the_kernels_order() -> None:
     first, second = Container("first", 0, 900), Container("second", 0, 700)
     others = Container("best effort", 50, 1000), Container("guaranteed", 50, -997)
     assert adjustments([first, second]) == {}, "only one priority: nothing changes"
-    assert adjustments([first, second, *others]) == {first: 1000, second: 800, others[0]: 0, others[1]: -997}
+    assert adjustments([first, second, *others]) == {first: 900, second: 700, others[0]: -100, others[1]: -997}
 
 
 def test_pods_with_priority_300_are_killed_last() -> None:
@@ -100,7 +100,7 @@ def test_ignored_pods_and_those_that_the_kernel_never_kills_take_no_part() -> No
     apart = Container("ignored", IGNORED, 1000), Container("exempt", -100, EXEMPT)
     assert adjustments([*apart, Container("only", 0, 500)]) == {}
     low, high = Container("low", 0, 500), Container("high", 50, 500)
-    assert adjustments([*apart, low, high]) == {low: 1000, high: 0}
+    assert adjustments([*apart, low, high]) == {low: 500, high: -500}
 
 
 @pytest.mark.parametrize(
@@ -123,7 +123,7 @@ def test_containers_are_protected_before_a_less_important_pod_starts(
 
 def test_a_pod_that_stays_pending_does_not_change_the_order_of_the_running_ones() -> None:
     low, high = Container("low", 0, 500), Container("high", 50, 500)
-    assert adjustments([low, high], starting=[-80]) == {low: 1000, high: 0}
+    assert adjustments([low, high], starting=[-80]) == {low: 500, high: -500}
 
 
 PRIORITIES = st.sampled_from([IGNORED, LAST]) | st.integers(-100, 299)
@@ -195,7 +195,7 @@ def test_the_processes_of_a_protected_pod_keep_their_distances_up_to_997(node: l
 @pytest.mark.parametrize(
     ("protected", "floor", "expected"),
     [
-        pytest.param([900], GUARANTEED, [100, -900], id="room"),
+        pytest.param([900], GUARANTEED, [50, -950], id="room"),
         pytest.param([200, 900], GUARANTEED, [703, -997, -297], id="the other pod needs its own"),
         pytest.param([900], 0, [1000, 0], id="without CAP_SYS_RESOURCE"),
     ],

@@ -432,7 +432,7 @@ def test_a_container_that_cannot_be_restored_does_not_harm_the_others(
 
 def test_processes_keep_their_differences_across_restarts_and_get_them_back(privileged: Node) -> None:
     node = privileged
-    low, high = node.pod("low", -50, 100, 400), node.pod("high", 150, 0)
+    low, high = node.pod("low", -50, 100, 400), node.pod("high", 150, 0, 697)  # cannot be lowered far enough
     ScoreAdjuster(node.root).sync([low, high])  # and is killed
     assert node.values(low) == [700, 1000]
     node.start(low.containers["main"], 700)  # a child inherits the changed value
@@ -452,7 +452,7 @@ def test_a_value_that_a_process_chooses_later_becomes_its_native_one(privileged:
     node.written[processes(node.cgroup(high))[1]] = 400
     for _ in range(2):
         adjuster.sync([low, high])
-        assert node.values(high) == [-300, 0]
+        assert node.values(high) == [-997, -697]
     adjuster.close()
     assert node.values(high) == [100, 400]
 
@@ -522,8 +522,9 @@ def test_processes_in_no_listed_container_follow_their_pod_but_pause_does_not(pr
     node.written[pause] = -998
     low = Pod("default", "low", uid, annotations_for(-50), {"main": "a" * 64})  # which has no cgroup
     adjuster = ScoreAdjuster(node.root)
-    adjuster.sync([low, node.pod("high", 150, 0)])
-    assert node.written == {process: 1000, pause: -998}
+    high = node.pod("high", 150, 0)
+    adjuster.sync([low, high])
+    assert node.written == {process: 900, pause: -998, processes(node.cgroup(high))[0]: -100}
     assert [container.name for container in adjuster.containers] == ["default/low", "default/high"]
 
 
@@ -562,9 +563,9 @@ def test_the_work_after_a_kill_does_not_grow_with_the_processes_of_a_tenant(
     adjuster.on_kills([1000])
     assert len(calls) < 70
     if crowded:
-        assert values[2000] == 1000
+        assert values[2000] == 3
         adjuster.sync(pods[1:])
-        assert {values[pid] for pid in range(2000, 2500)} == {1000}
+        assert {values[pid] for pid in range(2000, 2500)} == {3}
         adjuster.close()
         assert {values[pid] for pid in range(2000, 2500)} == {0}
 
