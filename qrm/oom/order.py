@@ -5,11 +5,11 @@ The kernel kills the process with the most points. A process gets points for the
 than any process with the value 0, no matter how much memory the latter uses. There is one exception, because the kernel
 rounds the thousandth down to whole pages: a process that holds all but the last 1000 pages (4 MB) can have more points.
 
-The containers with the lowest priority are called the victims, because the kernel should kill them next. Their
-`oom_score_adj` values are all raised by the same amount. The amount is chosen so that, in at least one victim, every
-process has an `oom_score_adj` that is 1000 higher than in any more important pod. When that victim is gone, the values
-of the remaining victims are raised further. When all victims are gone, the containers with the next higher priority
-become the victims.
+The containers with the lowest priority are called the victims, because the kernel should kill them next. In at least
+one victim, every process needs an `oom_score_adj` that is 1000 higher than in any more important pod. Raising a victim
+also puts the victim ahead of processes without a priority, such as a leaking program of the host. So the more important
+pods are lowered first, and the victims are raised only if that is not enough. All victims are raised by the same
+amount. When a victim is gone, all values are calculated again.
 
 A native value is the `oom_score_adj` that a process would have without this package. The processes of a container can
 have different native values, and only the lowest of them determines how far the container's values are raised. The node
@@ -150,21 +150,26 @@ def adjustments(
             pods.setdefault(container.uid or container.name, []).append(container)
     spans = {uid: (min(each.native for each in pod), max(each.highest for each in pod)) for uid, pod in pods.items()}
 
-    # `victims` are the containers with the lowest priority. Normally their `oom_score_adj` is raised to the maximum of
-    # 1000. But one of their processes might have raised its own value, say by 100, in order to be killed first. To keep
-    # that process 100 ahead, the container's other processes are raised only to 900. `room` is this difference of 100.
-    # The more important pods must stay 1000 below the victims, so their values are lowered by an extra `room`. No value
-    # may drop below `floor`, and that limits how large `room` can be.
-    granted = max((container.native for container in victims), default=0)
-    desired_room = max((container.highest for container in victims), default=0) - granted
-    room = max(0, min(desired_room, *(low - high - min(low, floor) for low, high in spans.values())))
+    # `level` is the `oom_score_adj` of the victim with the highest native value. No pod may be lowered below `floor`,
+    # so the level has to be at least `needed` for the more important pods to stay 1000 below the level.
+    granted = max((container.native for container in victims), default=HIGHEST)
+    needed = HIGHEST + max(high - low + min(low, floor) for low, high in spans.values())
+    level = min(max(granted, needed), HIGHEST)
 
-    values = {container: container.native + HIGHEST - room - granted for container in victims}
-    common = -room - max(high for _, high in spans.values())
+    values = {container: container.native + level - granted for container in victims}
+    common = level - HIGHEST - max(high for _, high in spans.values())
     for uid, pod in pods.items():
         shift = min(0, max(common, floor - spans[uid][0]))
         values |= {container: container.native + shift for container in pod}
     return values
+
+
+def protected_ceiling(victims: Iterable[int]) -> int:
+    """Return the highest `oom_score_adj` that a process in a more important pod may have.
+
+    :param victims: the values that `adjustments` returns for the victims
+    """
+    return max(victims, default=HIGHEST) - HIGHEST
 
 
 def process_adjustments(natives: Iterable[int], value: int, ceiling: int = HIGHEST) -> dict[int, int]:
@@ -175,8 +180,10 @@ def process_adjustments(natives: Iterable[int], value: int, ceiling: int = HIGHE
     the same amount. For example, the original values 0 and 100 become 500 and 600 if `value` is 500.
 
     No new value exceeds `ceiling`. If several values would, the highest few become `ceiling`, `ceiling - 1` and so on.
-    They are kept distinct because the agent later looks up a process's original value by its current value.
+    They are kept distinct because the agent later looks up a process's original value by its current value. No new
+    value is below `GUARANTEED`, because a process could otherwise exempt itself from kills by choosing many values.
     """
     descending = sorted(set(natives), reverse=True)
     shift = value - min(descending, default=value)
-    return {native: min(native + shift, ceiling - min(rank, _STEPS)) for rank, native in enumerate(descending)}
+    limits = (max(ceiling - min(rank, _STEPS), GUARANTEED) for rank in range(len(descending)))
+    return {native: min(native + shift, limit) for native, limit in zip(descending, limits, strict=True)}

@@ -14,7 +14,15 @@ from collections.abc import Collection, Iterable, Mapping
 
 from qrm.cgroups import CgroupFinder, check_found, processes
 from qrm.errors import QrmError
-from qrm.oom.order import GUARANTEED, HIGHEST, Container, adjustments, next_victims, process_adjustments
+from qrm.oom.order import (
+    GUARANTEED,
+    HIGHEST,
+    Container,
+    adjustments,
+    next_victims,
+    process_adjustments,
+    protected_ceiling,
+)
 from qrm.oom.running import (
     NATIVE,
     is_init,
@@ -78,6 +86,7 @@ class ScoreAdjuster:
         self._changes = 0
         self._values: dict[Container, int] = {}
         self._victims: set[Container] = set()
+        self._ceiling = 0  # the highest `oom_score_adj` of a process that is not in one of `_victims`
         # The lowest-priority containers in which we have written the `oom_score_adj` of every process at least once.
         # After such a write, a process cannot lower its own value.
         self._pinned: set[Container] = set()
@@ -106,7 +115,7 @@ class ScoreAdjuster:
             self._adopt(pods, self._read(pods))
 
     def on_kills(self, pids: Iterable[int]) -> None:
-        """React to OOM kills. If a container has ended, raise the `oom_score_adj` of the containers to be killed next.
+        """React to OOM kills. If a container has ended, apply the order of the remaining containers.
 
         This method reads and changes at most 32 processes per container, no matter how many the container has.
 
@@ -125,12 +134,7 @@ class ScoreAdjuster:
             self._changes += 1
             self.containers = tuple(container for container in self.containers if container not in ended)
             before = self._values
-            # A full update raises the `oom_score_adj` of the lowest-priority containers, and lowers it in all others.
-            # The next kill can come at any moment, so if the remaining containers differ in priority, do only the
-            # raising now. The next `sync` does the lowering.
-            self._plan(0 if next_victims(self.containers) else self._floor)
-            if self._victims:
-                self._values |= {each: before[each] for each in self._values.keys() - self._victims if each in before}
+            self._plan()
             self._apply([each for each in self.containers if self._values.get(each) != before.get(each)], urgent=True)
 
     def on_entered(self, cgroups: Collection[str]) -> None:
@@ -197,9 +201,10 @@ class ScoreAdjuster:
                 min(self.rejected),
             )
 
-    def _plan(self, floor: int) -> None:
-        self._values = adjustments(self.containers, starting=self._starting.values(), floor=floor)
+    def _plan(self) -> None:
+        self._values = adjustments(self.containers, starting=self._starting.values(), floor=self._floor)
         self._victims = next_victims(self.containers)
+        self._ceiling = protected_ceiling(self._values[victim] for victim in self._victims)
         self._pinned &= self._victims
 
     def _plan_and_apply(self, left: Iterable[Container], *, just_read: Collection[Container] = ()) -> None:
@@ -207,7 +212,7 @@ class ScoreAdjuster:
 
         :param left: containers that are no longer tracked. They get their original values back.
         """
-        self._plan(self._floor)
+        self._plan()
         try:
             self._apply([*self.containers, *left], just_read=just_read)
         finally:
@@ -273,7 +278,7 @@ class ScoreAdjuster:
         path, victim = self._path(container), container in self._victims
         natives = native_values(stored_natives(path), scores)
         if (value := self._values.get(container)) is not None:
-            ceiling = 0 if self._floor < 0 and not victim else HIGHEST
+            ceiling = self._ceiling if self._floor < 0 and not victim else HIGHEST
             chosen = (native for pid, native in natives.items() if native > container.native and pid not in self._dying)
             values = process_adjustments({container.native, *chosen}, value, ceiling)
             # A process can lower its own `oom_score_adj`, but not below the value that a privileged process last wrote.

@@ -17,6 +17,7 @@ from qrm.oom.order import (
     next_victims,
     points,
     process_adjustments,
+    protected_ceiling,
 )
 from qrm.qos import IGNORED, LAST
 
@@ -159,10 +160,30 @@ def nodes(draw: st.DrawFn) -> list[Container]:
 
 def process_values(containers: list[Container]) -> dict[Container, dict[int, int]]:
     victims = next_victims(containers)
+    values = adjustments(containers)
+    ceiling = protected_ceiling(values[each] for each in victims)
     return {
-        each: process_adjustments({each.native, *each.raised}, value, 1000 if each in victims else 0)
-        for each, value in adjustments(containers).items()
+        each: process_adjustments({each.native, *each.raised}, value, 1000 if each in victims else ceiling)
+        for each, value in values.items()
     }
+
+
+@settings(max_examples=40)
+@given(nodes())
+def test_victims_are_raised_only_if_a_more_important_pod_cannot_be_lowered_further(node: list[Container]) -> None:
+    values, victims = adjustments(node), next_victims(node)
+    if any(values[each] > each.native for each in victims):
+        level = max(values[each] for each in victims)
+        pods = [[each for each in node if each.uid == one.uid] for one in node if one not in victims]
+        assert any(
+            min(values[each] for each in pod) == GUARANTEED
+            and max(values[each] + each.highest - each.native for each in pod) >= level - 1000
+            for pod in pods
+        )
+
+
+def test_a_process_that_chooses_new_values_after_the_calculation_does_not_become_unkillable() -> None:
+    assert set(process_adjustments([0, 1, 2, 3, 4], GUARANTEED, ceiling=GUARANTEED).values()) == {GUARANTEED}
 
 
 @settings(max_examples=40)

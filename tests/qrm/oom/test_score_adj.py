@@ -166,6 +166,17 @@ def test_after_a_kill_the_next_priority_is_raised_at_once(node: Node) -> None:
     assert node.values(high) == [0], "only one priority is left"
 
 
+def test_after_a_kill_the_next_victim_is_raised_no_further_than_necessary(privileged: Node) -> None:
+    node = privileged
+    low, middle, high = node.pod("low", -50, 900), node.pod("middle", 0, 0), node.pod("high", 150, 900)
+    node.written[processes(node.cgroup(middle))[0]] = -997
+    adjuster = ScoreAdjuster(node.root)
+    adjuster.sync([low, middle, high])
+    assert node.values(low, middle, high) == [900, -997, -100]
+    adjuster.on_kills(processes(node.cgroup(low)))
+    assert node.values(middle, high) == [3, -997]
+
+
 def test_a_kill_does_not_wait_while_sync_reads_and_is_not_undone_by_it(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
