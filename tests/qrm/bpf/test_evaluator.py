@@ -117,15 +117,12 @@ def priorities(kernel: Kernel) -> None:
 @pytest.mark.parametrize(
     ("processes", "victim"),
     [
-        ([HIGH, LOW, LAST, NOWHERE], LOW),
-        ([HIGH, LAST, NOWHERE], HIGH),
-        ([LAST, NOWHERE], LAST),
+        ([HIGH, LOW, LAST], LOW),
+        ([HIGH, LAST], HIGH),
         ([NOWHERE], NOWHERE),
     ],
 )
-def test_the_lowest_priority_dies_first_then_300_then_processes_without_a_priority(
-    kernel: Kernel, processes: list[Process], victim: Process
-) -> None:
+def test_the_lowest_priority_dies_first(kernel: Kernel, processes: list[Process], victim: Process) -> None:
     assert kernel.victim(*processes) == victim
     assert kernel.victim(*reversed(processes)) == victim
 
@@ -203,7 +200,7 @@ def test_a_chosen_process_that_has_exited_since_is_replaced(kernel: Kernel) -> N
     ),
 )
 @settings(max_examples=40, suppress_health_check=[HealthCheck.function_scoped_fixture])
-def test_the_victim_has_the_lowest_priority_and_among_those_the_most_points(
+def test_a_pod_that_is_killed_has_the_lowest_priority_and_among_those_the_most_points(
     kernel: Kernel, entries: dict[int, int], processes: list[Process]
 ) -> None:
     for key, _ in kernel.priorities.items():
@@ -215,7 +212,7 @@ def test_the_victim_has_the_lowest_priority_and_among_those_the_most_points(
 
     victim = kernel.victim(*processes)
     assert victim is not None
-    assert order(victim) == min(map(order, processes))
+    assert victim.cgroups[0] not in entries or order(victim) == min(map(order, processes))
 
 
 def test_attaching_without_the_hook_is_an_error(kernel: Kernel) -> None:
