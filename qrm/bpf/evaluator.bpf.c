@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only
 /*
  * Chooses the victim of the OOM killer: the process with the lowest priority, and among equal ones the one that the
- * kernel would choose. evaluator.py loads it. Run `make bpf` after a change.
+ * kernel would choose. A process without a priority competes by the kernel's points; see pod_dies_first().
+ * evaluator.py loads this program. Run `make bpf` after a change.
  */
 #include "kernel.h"
 
 /* What the hook may return. 1 would end the search without a victim. */
 enum verdict { KERNEL_DECIDES = 0, SKIP = 2, SELECT = 3 };
 
-#define NO_ENTRY 1000 /* the priority of processes that have none: they are killed last */
-#define MAX_DEPTH 16  /* how many cgroups are searched for an entry: containers may have cgroups inside */
+#define NO_ENTRY __LONG_MAX__ /* the priority of processes that have none */
+#define MAX_DEPTH 16 /* how many cgroups are searched for an entry: containers may have cgroups inside */
 #define MAX_THREADS 8 /* how many threads are searched for memory: only exiting ones have none */
 
 const volatile __u64 page_size; /* set by the loader */
@@ -69,6 +70,46 @@ static __noinline long badness(struct task_struct *thread, unsigned long total_p
 	return points + BPF_CORE_READ(thread, signal, oom_score_adj) * (long)(total_pages / 1000);
 }
 
+struct search {
+	long priority, direction, found;
+};
+
+static long check_entry(void *map, __u64 *cgroup, __s64 *priority, struct search *search)
+{
+	search->found = search->direction > 0 ? *priority > search->priority : *priority < search->priority;
+	return search->found ? 1 : 0; /* 1 ends the iteration */
+}
+
+/* Whether the map has a higher priority (direction 1) or a lower priority (direction -1) than the given one. */
+static __noinline long has_entry_beyond(long priority, long direction)
+{
+	struct search search = { priority, direction, 0 };
+
+	bpf_for_each_map_elem(&oom_priority, check_entry, &search, 0);
+	return search.found;
+}
+
+/*
+ * Whether a pod's process dies before a process without a priority.
+ *
+ * The kernel shows us each process only once. So the victim is independent of the order of the search only if all
+ * comparisons agree with one ranking, and comparing only the points would contradict the priorities. We call a process
+ * without a priority large if its points amount to a tenth of the memory, and use this ranking:
+ *
+ * 1. the pods with the lowest priority, and the large processes, by points;
+ * 2. the pods with other priorities than the lowest and the highest, by priority;
+ * 3. the pods with the highest priority, and the small processes, by points.
+ *
+ * So a leak does not wait behind the important pods, and a small daemon does not die in place of an unimportant pod.
+ * If all pods have the same priority, the ranking is that of the kernel.
+ */
+static __always_inline long pod_dies_first(long priority, long pod_points, long other_points, unsigned long total_pages)
+{
+	if (other_points >= (long)(total_pages / 10))
+		return pod_points >= other_points && !has_entry_beyond(priority, -1);
+	return pod_points >= other_points || has_entry_beyond(priority, 1);
+}
+
 /* Whether `task` replaces the process that was chosen so far. */
 static __always_inline enum verdict evaluate(struct task_struct *task, struct oom_control *oc)
 {
@@ -90,11 +131,16 @@ static __always_inline enum verdict evaluate(struct task_struct *task, struct oo
 	if (!chosen)
 		return SELECT;
 
-	long ours = priority(task), theirs = priority(chosen);
+	long ours = priority(task), our_points = badness(task, total_pages);
+	long theirs = priority(chosen), their_points = badness(chosen, total_pages);
 
-	if (ours != theirs)
-		return ours < theirs ? SELECT : SKIP;
-	return badness(task, total_pages) >= badness(chosen, total_pages) ? SELECT : SKIP;
+	if (ours == theirs)
+		return our_points >= their_points ? SELECT : SKIP;
+	if (theirs == NO_ENTRY)
+		return pod_dies_first(ours, our_points, their_points, total_pages) ? SELECT : SKIP;
+	if (ours == NO_ENTRY)
+		return pod_dies_first(theirs, their_points, our_points, total_pages) ? SKIP : SELECT;
+	return ours < theirs ? SELECT : SKIP;
 }
 
 #ifndef WITHOUT_HOOK /* the tests call evaluate() on kernels that have no hook */

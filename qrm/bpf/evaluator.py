@@ -4,8 +4,8 @@ The evaluator needs a kernel hook. ByteDance's kernels call `bpf_oom_evaluate_ta
 could be killed. A program that is attached to this hook compares that process with the victim chosen so far, and keeps
 one of the two as the victim. The evaluator keeps the process whose container has the lower priority in the BPF map. If
 the priorities are equal, it keeps the process that the kernel would choose. Pods with the highest priority, 300, are
-therefore killed after all other pods. Processes without a map entry are killed last of all. Mainline Linux has no such
-hook, but a kernel module can add it.
+therefore killed after all other pods. Processes without a map entry compete by the kernel's points. Mainline Linux
+has no such hook, but a kernel module can add it.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The evaluator runs in the kernel, without its hook: the kernel's test run calls it for each process in turn.
 
-Most tests give it structures that harness.bpf.c makes up, so that a table can have every case. The last one gives it
+Most tests give it structures that harness.bpf.c makes up, so that a table can have every case. The last ones give it
 real processes. Released kernels have no such hook, so only tests/e2e/test_map.py attaches it.
 """
 
@@ -13,6 +13,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
+from itertools import permutations
 from pathlib import Path
 
 import pytest
@@ -110,7 +111,7 @@ LOW, HIGH, LAST, NOWHERE = (Process(cgroups=(number, 1)) for number in (10, 20, 
 
 @pytest.fixture
 def priorities(kernel: Kernel) -> None:
-    kernel.priorities.update_batch({10: -50, 20: 150, 30: 300})
+    replace_entries(kernel, {10: -50, 20: 150, 30: 300})
 
 
 @pytest.mark.usefixtures("priorities")
@@ -186,33 +187,76 @@ def test_a_chosen_process_that_has_exited_since_is_replaced(kernel: Kernel) -> N
     assert kernel.answer(HIGH, replace(LOW, exited=True)) == SELECT
 
 
-@given(
-    st.dictionaries(st.integers(2, 9), st.integers(-100, 300), max_size=8),
-    st.lists(
-        st.builds(
-            lambda cgroup, pages, adjustment: Process((cgroup, 1), (0, pages, 0, 0), adjustment),
-            st.integers(2, 9),
-            st.integers(0, TOTAL),
-            st.integers(-999, 1000),
-        ),
-        min_size=1,
-        max_size=6,
-    ),
-)
-@settings(max_examples=40, suppress_health_check=[HealthCheck.function_scoped_fixture])
-def test_a_pod_that_is_killed_has_the_lowest_priority_and_among_those_the_most_points(
-    kernel: Kernel, entries: dict[int, int], processes: list[Process]
-) -> None:
+def process(cgroup: int, percent: float, adjustment: int) -> Process:
+    return Process((cgroup, 1), (0, int(TOTAL * percent / 100), 0, 0), adjustment)
+
+
+def points(process: Process) -> int:
+    """The kernel's formula."""
+    return sum(process.pages) + process.adjustment * (TOTAL // 1000)
+
+
+def replace_entries(kernel: Kernel, entries: dict[int, int]) -> None:
     for key, _ in kernel.priorities.items():
         kernel.priorities.delete(key)
     kernel.priorities.update_batch(entries)
 
-    def order(process: Process) -> tuple[int, int]:
-        return entries.get(process.cgroups[0], 1000), -(sum(process.pages) + process.adjustment * (TOTAL // 1000))
 
-    victim = kernel.victim(*processes)
-    assert victim is not None
-    assert victim.cgroups[0] not in entries or order(victim) == min(map(order, processes))
+DATABASE, DNS, REPORT = process(2, 12, -997), process(3, 1, 995), process(4, 1, 950)
+DAEMON = process(99, 2, 0)
+
+
+@pytest.mark.parametrize(
+    ("pods", "other", "victim"),
+    [
+        pytest.param({DATABASE: 300}, process(99, 80, 0), "other", id="a host program leaks"),
+        pytest.param({DATABASE: 199, DNS: 300}, process(99, 80, 0), "other", id="the same, beside a waiting pod"),
+        pytest.param({DATABASE: 199, DNS: 300}, process(99, 80, 1000), "other", id="an opted-out pod leaks"),
+        pytest.param({DATABASE: 0}, process(99, 80, -997), "other", id="a node-critical pod leaks"),
+        pytest.param({DATABASE: 0, DNS: 0}, process(99, 80, -997), DNS, id="one priority: the kernel's order"),
+        pytest.param({DATABASE: 199, REPORT: -80}, process(99, 80, 0), REPORT, id="a pod has more points"),
+        pytest.param({DATABASE: -80, process(3, 80, 1000): 150}, DAEMON, DATABASE, id="a pod leaks beside a daemon"),
+        pytest.param({DATABASE: 199}, DAEMON, "other", id="the kernel's protection of the most important pod"),
+    ],
+)
+def test_a_process_without_a_priority_competes_by_its_points(
+    kernel: Kernel, pods: dict[Process, int], other: Process, victim: Process | str
+) -> None:
+    replace_entries(kernel, {pod.cgroups[0]: priority for pod, priority in pods.items()})
+    victims = {kernel.victim(*order) for order in permutations([*pods, other])}
+    assert victims == {other if victim == "other" else victim}
+
+
+ENTRIES = st.dictionaries(st.integers(2, 6), st.sampled_from([-80, 0, 150, 300]), max_size=5)
+PROCESSES = st.lists(
+    st.builds(process, st.integers(2, 9), st.integers(0, 100), st.sampled_from([-999, -997, -250, 0, 3, 500, 1000])),
+    min_size=1,
+    max_size=4,
+    unique_by=points,
+)
+
+
+@given(ENTRIES, PROCESSES)
+@settings(max_examples=100, suppress_health_check=[HealthCheck.function_scoped_fixture])
+def test_the_order_of_the_search_does_not_matter_and_pods_die_by_priority_and_then_by_points(
+    kernel: Kernel, entries: dict[int, int], processes: list[Process]
+) -> None:
+    replace_entries(kernel, entries)
+    (victim,) = {kernel.victim(*order) for order in permutations(processes)}
+    pods = [each for each in processes if each.cgroups[0] in entries]
+    if victim in pods:
+        assert victim == min(pods, key=lambda pod: (entries[pod.cgroups[0]], -points(pod)))
+    else:
+        assert victim == max(set(processes) - set(pods), key=points)
+
+
+@given(st.sets(st.integers(2, 6)), PROCESSES)
+@settings(max_examples=40, suppress_health_check=[HealthCheck.function_scoped_fixture])
+def test_with_a_single_priority_in_the_map_the_victim_is_that_of_the_kernel(
+    kernel: Kernel, cgroups: set[int], processes: list[Process]
+) -> None:
+    replace_entries(kernel, dict.fromkeys(cgroups, 0))
+    assert kernel.victim(*processes) == max(processes, key=points)
 
 
 def test_attaching_without_the_hook_is_an_error(kernel: Kernel) -> None:
