@@ -11,7 +11,7 @@ enum verdict { KERNEL_DECIDES = 0, SKIP = 2, SELECT = 3 };
 
 #define NO_ENTRY __LONG_MAX__ /* the priority of processes that have none */
 #define MAX_DEPTH 16 /* how many cgroups are searched for an entry: containers may have cgroups inside */
-#define MAX_THREADS 8 /* how many threads are searched for memory: only exiting ones have none */
+#define MAX_THREADS 8 /* how many threads are searched for memory */
 
 const volatile __u64 page_size; /* set by the loader */
 
@@ -23,7 +23,12 @@ struct {
 	__type(value, __s64); /* its priority */
 } oom_priority SEC(".maps");
 
-/* Like find_lock_task_mm(): a process whose main thread has exited keeps its memory through its other threads. */
+/*
+ * Like find_lock_task_mm(): a process whose main thread has exited keeps its memory through its other threads.
+ *
+ * An unprivileged process can keep any number of exited threads in its list, by having another process trace them. So
+ * if the search reaches its limit while some thread still runs, the result is `task` itself, although it has no memory.
+ */
 static __noinline struct task_struct *thread_with_memory(struct task_struct *task)
 {
 	struct signal_struct *signal = BPF_CORE_READ(task, signal);
@@ -36,7 +41,7 @@ static __noinline struct task_struct *thread_with_memory(struct task_struct *tas
 			return thread;
 		node = BPF_CORE_READ(node, next);
 	}
-	return NULL;
+	return node && node != head && BPF_CORE_READ(signal, live.counter) > 0 ? task : NULL;
 }
 
 /* The entry of the thread's cgroup, or of the nearest ancestor that has one. */
@@ -58,14 +63,15 @@ static __noinline long priority(struct task_struct *thread)
 
 /*
  * Like oom_badness(): the pages in use, plus oom_score_adj thousandths of all pages. oc->chosen_points is of no use,
- * because the kernel does not compute it for a process that a program selects.
+ * because the kernel does not compute it for a process that a program selects. A process that has hidden its memory
+ * from thread_with_memory() is assumed to use all pages, so that hiding gains nothing.
  */
 static __noinline long badness(struct task_struct *thread, unsigned long total_pages)
 {
 	struct mm_struct *mm = BPF_CORE_READ(thread, mm);
-	long points = BPF_CORE_READ(mm, pgtables_bytes.counter) / page_size;
+	long points = mm ? BPF_CORE_READ(mm, pgtables_bytes.counter) / page_size : total_pages;
 
-	for (int i = 0; i < NR_MM_COUNTERS; i++)
+	for (int i = 0; mm && i < NR_MM_COUNTERS; i++)
 		points += READ(page_counter_of(mm, i));
 	return points + BPF_CORE_READ(thread, signal, oom_score_adj) * (long)(total_pages / 1000);
 }

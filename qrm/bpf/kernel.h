@@ -35,6 +35,10 @@ enum cgroup_subsys_id { cpu_cgrp_id, memory_cgrp_id };
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 
 typedef struct {
+	int counter;
+} atomic_t;
+
+typedef struct {
 	__s64 counter;
 } atomic_long_t;
 
@@ -82,6 +86,7 @@ struct mm_struct___flags_bitmap { /* since Linux 6.18 */
 };
 
 struct signal_struct {
+	atomic_t live; /* the number of threads that have not begun to exit */
 	struct list_head thread_head;
 	struct mm_struct *oom_mm;
 	short oom_score_adj;

@@ -329,3 +329,61 @@ def test_real_processes_are_compared_by_the_priority_of_their_cgroup_and_then_by
             kernel.priorities.update_batch(dict(zip(keys, priorities, strict=True)))
             assert kernel.ask(small, big) == (SELECT if victim == small else SKIP)
             assert kernel.ask(big, small) == (SELECT if victim == big else SKIP)
+
+
+TRACED = """
+import ctypes, sys, threading
+libc, end = ctypes.CDLL(None), threading.Event()
+threads = [threading.Thread(target=end.wait) for _ in range(12)]
+
+def work():
+    print(*(thread.native_id for thread in threads), flush=True)
+    input()
+    end.set()
+    input()
+
+for thread in (*threads, threading.Thread(target=work)):
+    thread.start()
+libc.pthread_exit(None)
+"""
+TRACER = """
+import ctypes, sys
+SEIZE = 0x4206
+print(max(abs(ctypes.CDLL(None).ptrace(SEIZE, int(thread), None, None)) for thread in sys.argv[1:]), flush=True)
+input()
+"""
+
+
+@pytest.mark.parametrize("is_alive", [True, False], ids=["one thread runs", "all threads have ended"])
+def test_ended_threads_neither_hide_a_process_nor_attract_the_kills(
+    kernel: Kernel, cgroup: Callable[[str], Path], is_alive: bool
+) -> None:
+    """The kernel keeps an ended thread in the list of its process for as long as a tracer does not wait for it."""
+
+    def start(program: str, *arguments: str) -> subprocess.Popen[str]:
+        command = [sys.executable, "-I", "-S", "-c", program, *arguments]
+        child = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        stack.callback(child.kill)
+        return child
+
+    def states() -> list[bool]:
+        return ["State:\tZ" in status.read_text() for status in Path(f"/proc/{tenant.pid}/task").glob("*/status")]
+
+    folder = cgroup("cpu")
+    replace_entries(kernel, {os.stat(folder).st_ino: -100, 1 << 40: 199})
+    with ExitStack() as stack:
+        tenant = start(f"import os; open('{folder}/cgroup.procs', 'w').write(str(os.getpid()))\n{TRACED}")
+        kernel.run("adopt", 1)
+        assert tenant.stdout is not None
+        assert tenant.stdin is not None
+        tracer = start(TRACER, *tenant.stdout.readline().split())
+        assert tracer.stdout is not None
+        if tracer.stdout.readline() != "0\n":
+            pytest.skip("this process may not trace its children")
+        print(file=tenant.stdin, flush=True)
+        if not is_alive:
+            print(file=tenant.stdin, flush=True)
+        eventually(lambda: states().count(False) == is_alive, retry_on=(OSError,))
+        important = kernel._make_up(2, Process((1 << 40,)))
+        assert kernel.ask(1, important) == (SELECT if is_alive else SKIP)
+        assert kernel.ask(important, 1) == (SKIP if is_alive else SELECT)
