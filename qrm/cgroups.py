@@ -122,6 +122,15 @@ def processes(cgroup: str) -> list[int]:
     return found
 
 
+def process_cgroup(container: str) -> str:
+    """Return the cgroup in which the runtime has started the processes of a container, given the container's cgroup.
+
+    With the systemd driver on cgroup v2, crun puts the processes and their memory settings into a child cgroup.
+    """
+    inner = f"{container}/container"
+    return inner if children(container) == [inner] else container
+
+
 def is_oom_group(cgroup: str) -> bool:
     """Return whether the OOM killer kills all processes of a cgroup together. Always False on cgroup v1."""
     try:

@@ -89,6 +89,7 @@ class Container:
     cgroup: str = ""
     """The path below the root of the memory hierarchy, as in `/proc/PID/cgroup`."""
     cgroup_id: int = 0
+    """The ID of the cgroup that contains the processes; see `qrm.cgroups.process_cgroup`."""
     oom_group: bool = False
     """Whether the kernel kills all of the container's processes together, as the kubelet requests on cgroup v2."""
     processes: Mapping[int, int] = field(default_factory=dict, compare=False)

@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from qrm.cgroups import CgroupFinder, check_found, is_oom_group, processes
+from qrm.cgroups import CgroupFinder, check_found, is_oom_group, process_cgroup, processes
 from qrm.errors import QrmError
 from qrm.oom.order import EXEMPT, GUARANTEED, HIGHEST, Container
 from qrm.pods import Pod
@@ -57,6 +57,7 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
                 continue
             natives = set(native_values(stored_natives(path), scores).values())
             native = min(natives, default=EXEMPT)
+            inner = process_cgroup(path)
             with contextlib.suppress(FileNotFoundError):  # the container has just ended
                 found.append(
                     Container(
@@ -65,8 +66,8 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
                         native=native,
                         uid=pod.uid,
                         cgroup=path.removeprefix(finder.root),
-                        cgroup_id=os.stat(path).st_ino,
-                        oom_group=is_oom_group(path),
+                        cgroup_id=os.stat(inner).st_ino,
+                        oom_group=is_oom_group(path) or is_oom_group(inner),
                         processes=scores,
                         raised=frozenset(natives - {native}),
                     )

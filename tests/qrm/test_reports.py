@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import os
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from qrm.bpf import Kill
+from qrm.cgroups import CgroupFinder
 from qrm.oom.order import Container
+from qrm.oom.running import running_containers
 from qrm.pods import Pod
 from qrm.qos import ENHANCEMENT_KEY
 from qrm.reports import KillKind, Reports
@@ -116,3 +120,18 @@ def test_a_kill_outside_all_pods_creates_no_event(reports: Reports, events: list
     reports.update([pod("web")])
     reports.on_kills([Kill(99, "sshd")], [container("web", 50, 7)])
     assert events == []
+
+
+@pytest.mark.parametrize("inner", ["", "container"], ids=["runc", "crun"])
+def test_the_kill_of_a_whole_container_gives_one_event_with_either_runtime(tmp_path: Path, inner: str) -> None:
+    scope = tmp_path / f"crio-{'a' * 64}.scope"
+    (scope / inner).mkdir(parents=True)
+    (scope / "memory.oom.group").write_text("0\n")
+    (scope / inner / "memory.oom.group").write_text("1\n")
+    (scope / inner / "cgroup.procs").write_text(f"{os.getpid()}\n")
+    pods, events = [Pod("default", "batch", "uid", containers={"main": "a" * 64})], []
+    reports = Reports(lambda *event: events.append(event))
+    reports.update(pods)
+    started_later = [Kill(pid, "worker", (scope / inner).stat().st_ino) for pid in (-1, -2, -3)]
+    reports.on_kills(started_later, running_containers(pods, CgroupFinder(str(tmp_path))))
+    assert len(events) == 1
