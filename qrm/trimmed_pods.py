@@ -14,7 +14,7 @@ import msgspec
 
 from informers import ListWatch, Object, ObjectList, WatchEvent, WatchStream
 from qrm.ceilings import MIRROR_KEY
-from qrm.eviction.ranking import memory_request
+from qrm.memory_requests import memory_request
 from qrm.pods import STATUS_KEYS
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY, MAX_ENHANCEMENT_LENGTH
 

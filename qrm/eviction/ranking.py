@@ -11,9 +11,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Self
 
-from informers.objects import parse_quantity
 from qrm.ceilings import MIRROR_KEY
-from qrm.pods import STATUS_KEYS, Pod
+from qrm.memory_requests import memory_request
+from qrm.pods import Pod
 from qrm.qos import IGNORED
 
 _CRITICAL = 2_000_000_000  # the value of system-cluster-critical
@@ -109,34 +109,6 @@ def spared(victim: PodInfo, others: Iterable[PodInfo]) -> PodInfo | None:
     """Return the least important pod in `others` that should be evicted before `victim`, or None if there is none."""
     less_important = (info for info in others if info.priority_applies and info.pod.priority < victim.pod.priority)
     return min(less_important, key=lambda info: info.pod.priority, default=None)
-
-
-def memory_request(obj: Mapping[str, Any]) -> int:
-    """Return the pod's granted memory request in bytes, computed like the kubelet's `GetResourceRequestQuantity`.
-
-    An in-place resize changes the spec even if the node rejects the resize. The spec can therefore show a request that
-    was never granted, so this function reads each container's request from the container's status. It falls back to the
-    spec only if the status lists no resources and the pod's spec has never changed.
-    """
-    spec, status = obj["spec"], obj.get("status") or {}
-    statuses = {each["name"]: each for key in STATUS_KEYS for each in status.get(key) or ()}
-    changed = obj["metadata"].get("generation", 0) > 1
-
-    def memory_in(part: Mapping[str, Any]) -> int:
-        requests = part.get("allocatedResources") or (part.get("resources") or {}).get("requests") or {}
-        return parse_quantity(requests.get("memory", 0))
-
-    def request_of(container: Mapping[str, Any]) -> int:
-        granted = statuses.get(container.get("name"), {})
-        return memory_in(granted if changed or granted.keys() & {"allocatedResources", "resources"} else container)
-
-    sidecars = startup = 0
-    for container in spec.get("initContainers") or ():
-        startup = max(startup, sidecars + request_of(container))
-        if container.get("restartPolicy") == "Always":
-            sidecars += request_of(container)
-    total = memory_in(spec) or max(startup, sidecars + sum(map(request_of, spec["containers"])))
-    return total + parse_quantity((spec.get("overhead") or {}).get("memory", 0)) if total else 0
 
 
 def evicted_for_memory(obj: Mapping[str, Any]) -> bool:

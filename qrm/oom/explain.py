@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from informers.objects import parse_quantity
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
+from qrm.memory_requests import container_requests
 from qrm.oom.automatic import effective_priority
 from qrm.oom.order import EXEMPT, Container, kubelet_score_adj, points
 from qrm.pods import Pod
@@ -64,23 +64,21 @@ def table(victims: Iterable[tuple[str, int, int, str]]) -> list[str]:
 def estimate_containers(
     pod: Mapping[str, Any], capacity: int, ceilings: Ceilings = DEFAULT_CEILINGS
 ) -> list[Container]:
-    """Return the containers of a Pod API object, assuming that each container uses the memory that it requests.
+    """Return the containers of a Pod API object, assuming that each container uses its granted memory request.
 
     :param capacity: the memory of the pod's node, in bytes
     :param ceilings: the highest priority in each namespace
     """
     known = Pod.from_object(pod, ceilings)
-    containers = pod["spec"]["containers"]
+    requests = container_requests(pod)
     found = []
-    for container in containers:
-        requests = (container.get("resources") or {}).get("requests") or {}
-        request = parse_quantity(requests.get("memory", "0"))
+    for container, request in requests.items():
         native = kubelet_score_adj(
             (pod.get("status") or {}).get("qosClass", "BestEffort"),
             request=request,
             capacity=capacity,
             node_critical=known.node_critical,
         )
-        name = f"{known}/{container['name']}" if len(containers) > 1 else str(known)
+        name = f"{known}/{container}" if len(requests) > 1 else str(known)
         found.append(Container(name=name, priority=known.priority, native=native, used=request, uid=known.uid))
     return found

@@ -110,6 +110,19 @@ def test_a_request_counts_only_as_far_as_the_node_has_granted_it(
     assert memory_request(obj) == mib * MIB
 
 
+@pytest.mark.parametrize(
+    ("status", "mib"),
+    [
+        pytest.param({"allocatedResources": {"memory": "23Mi"}, **asks(10)}, 23, id="includes the overhead"),
+        pytest.param(asks(10), 13, id="only the applied resources"),
+        pytest.param({}, 9003, id="a kubelet that cannot resize pods"),
+    ],
+)
+def test_a_request_at_pod_level_counts_only_as_far_as_the_node_has_granted_it(status: dict[str, Any], mib: int) -> None:
+    spec = {"containers": [{"name": "main"}], "overhead": {"memory": "3Mi"}, **asks(9000)}
+    assert memory_request({"metadata": {"generation": 2}, "spec": spec, "status": status}) == mib * MIB
+
+
 def test_a_pod_is_read_from_its_object() -> None:
     owners = [{"kind": "ConfigMap", "uid": "other"}, {"kind": "DaemonSet", "uid": "set", "controller": True}]
     metadata = {"name": "a", "uid": "1", "ownerReferences": owners, "deletionTimestamp": "2026-01-01T00:00:00Z"}

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from qrm.oom.explain import explain
+from typing import Any
+
+import pytest
+
+from qrm.oom.explain import estimate_containers, explain
 from qrm.oom.order import EXEMPT, Container
 from qrm.qos import IGNORED, LAST
 
@@ -40,3 +44,28 @@ def test_a_node_without_priorities_is_explained() -> None:
     exempt = Container("a/b", 0, EXEMPT)
     assert explain([exempt], total=MIB).endswith("a/b: never killed")
     assert explain([REPORT], total=MIB).endswith("batch/report would be killed first as well.")
+
+
+def requests(mib: int) -> dict[str, Any]:
+    return {"resources": {"requests": {"memory": f"{mib}Mi"}}}
+
+
+@pytest.mark.parametrize(
+    ("of_pod", "of_container", "granted", "expected"),
+    [
+        pytest.param({}, requests(100), {}, [(100, 900), (0, 999)], id="as created"),
+        pytest.param(
+            {}, requests(900), {"allocatedResources": {"memory": "100Mi"}}, [(100, 900), (0, 999)], id="resize"
+        ),
+        pytest.param(requests(500), requests(100), {}, [(300, 700), (200, 800)], id="the pod's rest is shared"),
+    ],
+)
+def test_a_pod_on_another_machine_is_estimated_from_its_granted_requests(
+    of_pod: dict[str, Any], of_container: dict[str, Any], granted: dict[str, Any], expected: list[tuple[int, int]]
+) -> None:
+    pod = {
+        "metadata": {"name": "web", "uid": "uid"},
+        "spec": {"containers": [{"name": "a", **of_container}, {"name": "b"}], **of_pod},
+        "status": {"qosClass": "Burstable", "containerStatuses": [{"name": "a", **granted}]},
+    }
+    assert [(each.used // MIB, each.native) for each in estimate_containers(pod, 1000 * MIB)] == expected
