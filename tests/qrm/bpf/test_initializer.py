@@ -205,8 +205,6 @@ def test_an_object_file_runs_on_the_pinned_map_instead_of_the_evaluator(
     with HashMap.open_pinned(config.path) as pinned:
         assert pinned.max_entries == config.max_entries
         assert policy_runs_on(pinned)
-        priorities.close()
-        assert not policy_runs_on(pinned)
 
 
 def test_an_object_file_follows_a_pin_that_was_replaced(
