@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from qrm.agent import PODS, STARTS, Agent, Backend, Tracker
 from qrm.bpf import Capabilities, KillObserver, MapConfig, MapInitializer, probe
 from qrm.bpf.initializer import DEFAULT_PATH
+from qrm.bpf.links import links_folder, unpin_links
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.cgroups import Hierarchies, hierarchies
 from qrm.enhancement import HandlerRegistry, Phase
@@ -82,6 +83,7 @@ class Node:
         if self._plugin is not None:
             self._details["plugin"] = partial(_registration, self._plugin)
             backends["plugin-state"] = _PluginState(self._plugin)
+        self._links = links_folder(config.map_path)
         self._maps: MapInitializer | None = None
         tracker: Tracker | None = None
         for name in _choose_backends(config, capabilities):
@@ -107,6 +109,8 @@ class Node:
             self._plugin.start()
         if self._maps is not None:
             self._maps.start()
+        else:  # a program that an earlier agent has left attached would keep deciding by outdated priorities
+            self.uninstall()
         self.agent.start()
 
     def stop(self) -> None:
@@ -118,6 +122,13 @@ class Node:
             self._observer.close()
         if self._starts is not None:
             self._starts.close()
+
+    def uninstall(self) -> None:
+        """Make the kernel stop following the BPF map, which it otherwise keeps doing after `stop`."""
+        try:
+            unpin_links(self._links)
+        except BpfError as error:
+            _log.error("the kernel still follows the BPF map: %s", error)
 
     def checks(self) -> dict[str, Callable[[], str]]:
         """Return the readiness checks by name.

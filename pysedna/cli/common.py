@@ -145,17 +145,18 @@ def address(context: click.Context, option: click.Parameter, value: str) -> str:
 
 
 @contextlib.contextmanager
-def stop_signal() -> Iterator[Callable[[], None]]:
-    """Block STOP_SIGNALS, and yield a function that waits until one of them arrives.
+def stop_signal() -> Iterator[Callable[[], signal.Signals]]:
+    """Block STOP_SIGNALS, and yield a function that waits until one of them arrives and returns it.
 
     The first signal only makes the yielded function return, so that the caller can shut down. During the shutdown,
     Ctrl-C raises KeyboardInterrupt as usual. SIGTERM and SIGHUP are discarded during the shutdown, because terminals
     and the `timeout` command send these signals twice.
     """
 
-    def wait() -> None:
-        signal.sigwait(STOP_SIGNALS)
+    def wait() -> signal.Signals:
+        received = signal.Signals(signal.sigwait(STOP_SIGNALS))
         signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])
+        return received
 
     # A blocked signal stays pending until `sigwait` receives it, so no signal is lost. With a signal handler, a signal
     # that arrives just before the wait begins could be missed.

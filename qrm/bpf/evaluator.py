@@ -12,12 +12,14 @@ from __future__ import annotations
 
 import ctypes
 import errno
+import logging
 import mmap
 import struct
 from contextlib import suppress
 from pathlib import Path
 
 from qrm.bpf.libbpf import call
+from qrm.bpf.links import pinned_links, unpin_links
 from qrm.bpf.maps import HashMap
 from qrm.bpf.objects import BpfObject, programs_using
 from qrm.errors import BpfError
@@ -30,35 +32,45 @@ CONSTANTS = struct.pack("Q", mmap.PAGESIZE)
 
 _OBJECT = Path(__file__).with_name("evaluator.bpf.o")
 _NAME = "oom_evaluator"
+_NAME_LENGTH = 15  # the kernel truncates the names of programs
 _BPF_MODIFY_RETURN = 26
 _BTF = Path("/sys/kernel/btf")
+_log = logging.getLogger(__name__)
 
 
-def attach_evaluator(priorities: HashMap) -> BpfObject:
+def attach_evaluator(priorities: HashMap, links: str) -> BpfObject:
     """Load and attach the evaluator, the BPF program that chooses OOM victims by their priority in the map.
 
-    The program stays attached until the returned object is closed.
+    The program stays attached until the returned object is closed and the program's link is unpinned.
 
+    :param links: the folder in which the link is pinned. The evaluator replaces the programs that are pinned there
     :raises BpfError: the kernel lacks the hook `bpf_oom_evaluate_task` or rejects the program. The error is also raised
         if another BPF program already uses the map, but only a process with CAP_SYS_ADMIN can detect that case.
     """
-    if others := users(priorities):
+    replaced = {name[:_NAME_LENGTH] for name in pinned_links(links)}
+    if others := [name for name in users(priorities) if name not in replaced]:
         raise BpfError(errno.EBUSY, f"attach to {HOOK}: the program {others[0]!r} uses the map already")
-    evaluator = load_evaluator(priorities)
-    evaluator.attach()
-    return evaluator
+    return _attach(load_evaluator(priorities), links)
 
 
-def attach_policy(path: Path, priorities: HashMap) -> BpfObject:
+def attach_policy(path: Path, priorities: HashMap, links: str) -> BpfObject:
     """Attach a custom OOM policy, which consists of the programs in a user's BPF object file.
 
-    The programs stay attached until the returned object is closed.
-
+    :param links: see `attach_evaluator`
     :raises BpfError: the file is invalid or does not define the map `oom_priority`, or the kernel rejects a program
     """
-    policy = BpfObject(path, maps={MAP: priorities})
-    policy.attach()
-    return policy
+    return _attach(BpfObject(path, maps={MAP: priorities}), links)
+
+
+def _attach(programs: BpfObject, links: str) -> BpfObject:
+    programs.attach()
+    try:
+        programs.pin_links(links)
+    except BpfError as error:
+        _log.warning("the kernel follows the BPF map only while this process runs: %s", error)
+        with suppress(BpfError):
+            unpin_links(links)  # the earlier programs must not decide beside the new ones
+    return programs
 
 
 def load_evaluator(priorities: HashMap) -> BpfObject:

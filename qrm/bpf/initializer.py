@@ -15,12 +15,14 @@ import logging
 import os
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple, Protocol, Self
 
 from qrm.bpf.evaluator import attach_evaluator, attach_policy
+from qrm.bpf.links import links_folder, unpin_links
 from qrm.bpf.maps import HashMap
 from qrm.errors import BpfError
 
@@ -62,10 +64,11 @@ class Attachment(Protocol):
     """Programs that are attached to the kernel."""
 
     def close(self) -> None:
-        """Detach the programs."""
+        """Close the programs. They stay attached if their links are pinned."""
 
 
-Attach = Callable[[HashMap], Attachment]
+Attach = Callable[[HashMap, str], Attachment]
+"""Attaches programs that read a map, and pins their links in the given folder; see `qrm.bpf.links`."""
 
 
 class MapSource(NamedTuple):
@@ -140,9 +143,8 @@ class MapInitializer:
 
     :param config: where the map is pinned, and its size; None for the defaults
     :param registry: the functions and object files that may provide the map
-    :param attach: a function that takes the map and attaches a BPF program to read it. The program stays attached until
-        the returned object is closed. If a registered object file provides the map, that file's programs are attached
-        instead.
+    :param attach: attaches a BPF program that reads the map; see `Attach`. If a registered object file provides the
+        map, that file's programs are attached instead.
     """
 
     def __init__(
@@ -203,7 +205,7 @@ class MapInitializer:
             return self._map
 
     def close(self) -> None:
-        """Detach the BPF program and close the map. The map stays pinned and keeps its entries."""
+        """Close the map and the BPF program. Both stay pinned, so the kernel keeps following the map's entries."""
         self._stopped = True
         self._wake.set()
         if self._thread.ident is not None:
@@ -213,7 +215,7 @@ class MapInitializer:
         with self._lock:
             self._problem = "closed"
             self._drop()
-            self._detach()
+            self._close_program()
 
     def __enter__(self) -> Self:
         self.start()
@@ -290,18 +292,21 @@ class MapInitializer:
             if pinned.id == self._program_map:
                 return
             with self._lock:
-                self._detach()
+                self._close_program()
             self._program_map = pinned.id
+            links = links_folder(self.config.path)
             try:
-                program = self._attach(pinned)
+                program = self._attach(pinned, links)
             except Exception as error:  # noqa: BLE001 - keep the map, because other BPF programs may read it
                 _log.info("this process does not make the kernel use the BPF map: %s", error)
                 self._program_problem = str(error)
+                with suppress(BpfError):  # a program of an earlier agent might read a map that nobody updates
+                    unpin_links(links)
                 return
         with self._lock:
             self._program, self._program_problem = program, ""
-            if self._stopped:  # `close` was called in the meantime and may have missed this program, so detach it here
-                self._detach()
+            if self._stopped:  # `close` was called in the meantime and may have missed this program, so close it here
+                self._close_program()
 
     def _drop(self) -> None:
         if self._map is not None:
@@ -309,7 +314,7 @@ class MapInitializer:
         self._map, self._source = None, ""
         self._wake.set()
 
-    def _detach(self) -> None:
+    def _close_program(self) -> None:
         if self._program is not None:
             self._program.close()
         self._program, self._program_problem = None, "not attached yet"

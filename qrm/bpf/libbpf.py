@@ -31,6 +31,8 @@ _LOG_LINES = 8  # how many lines of libbpf's output are kept; the BPF verifier g
 _FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "bpf_btf_get_next_id": (c_int, c_uint32, c_void_p),
     "bpf_link__destroy": (c_int, c_void_p),
+    "bpf_link__disconnect": (None, c_void_p),
+    "bpf_link__fd": (c_int, c_void_p),
     "bpf_map__fd": (c_int, c_void_p),
     "bpf_map__key_size": (c_uint32, c_void_p),
     "bpf_map__reuse_fd": (c_int, c_void_p, c_int),

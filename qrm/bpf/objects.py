@@ -9,11 +9,12 @@ import ctypes
 import errno
 import os
 from collections.abc import Mapping
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Self
 
 from qrm.bpf.libbpf import ON_RECORD, call, library, read_info
+from qrm.bpf.links import unpin_links
 from qrm.bpf.maps import HashMap
 from qrm.errors import BpfError
 
@@ -31,6 +32,7 @@ class BpfObject:
 
     def __init__(self, path: Path, *, maps: Mapping[str, HashMap] | None = None, constants: bytes = b"") -> None:
         self._path = path
+        self._links: dict[str, int] = {}  # by the name of the program
         with ExitStack() as undo:
             self._object = call("bpf_object__open_file", os.fsencode(path), None, attempt=f"open {path}")
             undo.callback(library().bpf_object__close, self._object)
@@ -48,9 +50,34 @@ class BpfObject:
             for name, program in self._programs().items():
                 link = call("bpf_program__attach", program, attempt=f"attach the program {name!r} of {self._path.name}")
                 self._undo.callback(library().bpf_link__destroy, link)
+                self._links[name] = link
         except BaseException:
             self.close()
             raise
+
+    def pin_links(self, folder: str) -> None:
+        """Keep the attached programs attached after `close`, in place of the programs that are pinned in `folder`.
+
+        The earlier programs are unpinned only now, so there is no moment at which no program is attached.
+
+        :raises BpfError: the kernel cannot pin a link, or `folder` is not in a writable BPF file system
+        """
+        try:
+            os.makedirs(folder, mode=0o700, exist_ok=True)
+            for name, link in self._links.items():
+                fd, new = library().bpf_link__fd(link), f"{folder}/{name}_new"
+                with suppress(FileNotFoundError):  # an agent that was killed at this point has left the pin behind
+                    os.unlink(new)
+                call("bpf_obj_pin", fd, os.fsencode(new), attempt=f"pin the link of {name!r} in {folder}")
+                # Otherwise, libbpf would switch off a kprobe when it destroys the link, even if the link is pinned.
+                library().bpf_link__disconnect(link)
+                self._undo.callback(os.close, fd)
+                os.rename(new, f"{folder}/{name}")
+        except BpfError:
+            raise
+        except OSError as error:
+            raise BpfError(error.errno or 0, f"pin links in {folder}: {error.strerror}") from None
+        unpin_links(folder, keep=frozenset(self._links))
 
     def program_fd(self, name: str) -> int:
         """Return the file descriptor of a program, which is valid until `close`."""
@@ -63,7 +90,10 @@ class BpfObject:
         return ring
 
     def close(self) -> None:
-        """Detach the programs and free all resources. The maps that were passed to the constructor stay open."""
+        """Free all resources, and detach the programs unless their links are pinned.
+
+        The maps that were passed to the constructor stay open.
+        """
         self._undo.close()
 
     def __enter__(self) -> Self:

@@ -29,7 +29,7 @@ _TIMEOUT = 30.0
 def main() -> None:
     """Run the agent. If the agent cannot write the priorities, exit with an error message."""
     pods_file, pin, cgroup = sys.argv[1:]
-    maps = MapInitializer(MapConfig(path=pin, name="qrm_demo"), attach=lambda _: contextlib.ExitStack())
+    maps = MapInitializer(MapConfig(path=pin, name="qrm_demo"), attach=lambda *_: contextlib.ExitStack())
     maps.attempt()
     if maps.status.problem:
         sys.exit(maps.status.problem)

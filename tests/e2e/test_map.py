@@ -84,6 +84,28 @@ def test_the_pinned_map_outlives_the_agent_and_priority_300_is_killed_last(node:
     assert report == "the kernel killed default/last (priority 300); the node ran out of memory"
 
 
+def test_the_map_decides_during_an_upgrade_and_no_longer_after_an_uninstallation(node: Node, hogs: Hogs) -> None:
+    def agents() -> list[str]:
+        return node.guest("pgrep -x pysedna || true").split()
+
+    node.reserve(RESERVED, evict=False)
+    install_with_map(node)
+    hogs.start(Hog("report", -80, "Guaranteed"), Hog("web", 150, "BestEffort"))
+    wait_for_map(node, {"report": -80, "web": 150})
+    node.host("kubectl set image --namespace kube-system daemonset/pysedna-qrm agent=pysedna:missing")
+    until(lambda: not agents(), "the old agent has exited")
+    hogs.grow("web")
+    assert list(hogs.ends_until("web")) == ["report", "web"]
+
+    old_links = node.guest("bpftool link show")
+    install_with_map(node)
+    until(lambda: node.guest("bpftool link show") != old_links, "the new agent has attached its programs")
+    until(lambda: node.guest("bpftool link show").count("modify_return") == 1, "only one evaluator is attached")
+    node.host("kubectl delete -k deploy/qrm")
+    until(lambda: not is_attached(node), "the evaluator is detached")
+    assert "oom_priority_links" not in node.guest("ls /sys/fs/bpf")
+
+
 def test_the_map_alone_orders_the_kills_at_the_limit_of_all_pods(node: Node, hogs: Hogs) -> None:
     node.reserve(RESERVED, evict=False)
     install_with_map(node)

@@ -2,6 +2,8 @@
 # bpf_oom_evaluate_task. To fill the map on other nodes too, add the argument --backend=both.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
+resources:
+  - rights.yaml
 patches:
   - target:
       kind: DaemonSet
@@ -18,3 +20,6 @@ patches:
       - op: add
         path: /spec/template/spec/containers/0/args/-
         value: --oom-priority-pinned-bpf-map-path=/host/bpf/oom_priority
+      - op: add
+        path: /spec/template/spec/containers/0/args/-
+        value: --daemonset=kube-system/pysedna-qrm

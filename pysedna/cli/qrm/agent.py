@@ -3,6 +3,7 @@
 `pysedna qrm explain` shows the order in which pods would be killed, and `pysedna qrm --demo` runs a demonstration.
 """
 
+import signal
 import socket
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
@@ -25,9 +26,11 @@ from pysedna.cli.common import (
     stop_signal,
 )
 from pysedna.cli.config_file import config_option
+from pysedna.cli.manager_options import SUBDOMAIN
 from pysedna.cli.qrm.ceilings import ceiling_option
 
 if TYPE_CHECKING:
+    from informers import ObjectKey
     from qrm.ceilings import Ceilings
 
 F = TypeVar("F", bound=Callable[..., object])
@@ -65,6 +68,18 @@ def _bytes(context: click.Context, option: click.Parameter, value: str | None) -
     if size is not None and size < 1 << 20:
         raise click.BadParameter(f"expected at least 1Mi, got {value!r}")
     return size
+
+
+def _daemon_set(context: click.Context, option: click.Parameter, value: str | None) -> "ObjectKey | None":
+    """Convert an option that names a DaemonSet."""
+    from informers import ObjectKey
+
+    if value is None:
+        return None
+    namespace, _, name = value.partition("/")
+    if not (SUBDOMAIN.fullmatch(namespace) and SUBDOMAIN.fullmatch(name)):
+        raise click.BadParameter(f"expected a namespace and a name, such as kube-system/pysedna-qrm, got {value!r}")
+    return ObjectKey(namespace, name)
 
 
 _evict_below_option = click.option(
@@ -109,6 +124,14 @@ _evict_below_option = click.option(
     metavar="PATH",
     help="Where the BPF map of the priorities is pinned.",
 )
+@click.option(
+    "--daemonset",
+    "daemon_set",
+    metavar="NAMESPACE/NAME",
+    callback=_daemon_set,
+    help="The DaemonSet that runs this agent. After SIGTERM, the kernel keeps following the BPF map unless this "
+    "DaemonSet has been deleted.",
+)
 @_evict_below_option
 @click.option(
     "--qrm-socket-dirs",
@@ -137,6 +160,7 @@ def command(
     enable_oom_priority: bool,
     backend: str | None,
     map_path: str,
+    daemon_set: "ObjectKey | None",
     evict_below: int | None,
     plugin_dir: str | None,
     state_dir: str,
@@ -156,6 +180,8 @@ def command(
         click_context.exit(_run_demo())
     if evict_below and (pods_file or not enable_oom_priority):
         raise click.UsageError("--evict-below cannot be used with --pods or --enable-oom-priority=false")
+    if daemon_set and pods_file:
+        raise click.UsageError("--daemonset needs the API server, and cannot be used with --pods")
     set_up_logging(log_level)
 
     from informers.metrics import PrometheusEventMetrics
@@ -168,6 +194,7 @@ def command(
     from qrm.node import Node, NodeConfig, cgroup_hierarchies
     from qrm.pod_sources import ApiPods, FilePods, PodSource
     from qrm.realtime import RealtimeBudget, enter_realtime, normal_priority
+    from qrm.uninstall import has_successor
 
     config = NodeConfig(
         enabled=enable_oom_priority,
@@ -213,9 +240,12 @@ def command(
             click.echo(f"health checks and metrics on http://{health.address}")
         budget.start()
         stack.callback(budget.stop)
+        undo = stack.enter_context(ExitStack())  # runs after `node.stop`, when nothing can be pinned any more
         stack.callback(node.stop)
         node.start()
-        wait()
+        # Ctrl-C ends a trial, which must leave nothing behind. SIGTERM is usually followed by a restart.
+        if wait() is signal.SIGINT or (daemon_set and not has_successor(client, daemon_set)):
+            undo.callback(node.uninstall)
 
 
 def _reject_options_before(subcommand: str, context: click.Context) -> None:

@@ -5,15 +5,22 @@ from __future__ import annotations
 import json
 import os
 import secrets
+import signal
+import subprocess
+import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
 
+import pytest
+
 from qrm.bpf import HashMap
+from qrm.bpf.links import links_folder, pinned_links
 from qrm.ceilings import Ceilings
 from qrm.demo.sandbox import annotations_for
 from qrm.node import Node, NodeConfig
 from qrm.pod_sources import FilePods
+from tests.support.waiting import eventually
 
 CONTAINER = secrets.token_hex(32)  # unlike those of other tests, as it is looked for on the whole machine
 
@@ -40,3 +47,28 @@ def test_the_priority_of_a_pod_is_in_the_pinned_map(bpffs: str, cgroup: Callable
             assert dict(priorities.items()) == {}
     finally:
         node.stop()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("stopped_by", "next_backend", "links"),
+    [(signal.SIGTERM, "", ["policy"]), (signal.SIGINT, "", []), (signal.SIGTERM, "oom-score-adj", [])],
+    ids=["restart", "Ctrl-C", "another backend"],
+)
+def test_the_program_stays_attached_only_if_the_next_agent_will_update_the_map(
+    bpffs: str, policy: Path, tmp_path: Path, stopped_by: signal.Signals, next_backend: str, links: list[str]
+) -> None:
+    (tmp_path / "pods.json").write_text('{"kind": "List", "items": []}')
+    path, script = f"{bpffs}/priorities", f"import qrm.bpf, pysedna.cli; qrm.bpf.register_init('mine', '{policy}')"
+    options = ["--pods", tmp_path / "pods.json", "--oom-priority-pinned-bpf-map-path", path, "--backend=map", "--http="]
+    with subprocess.Popen([sys.executable, "-c", f"{script}; pysedna.cli.main()", "qrm", *options]) as agent:
+        try:
+            eventually(lambda: pinned_links(links_folder(path)) == ["policy"])
+        finally:
+            agent.send_signal(stopped_by)
+    assert agent.returncode == 0
+    if next_backend:
+        node = Node(NodeConfig(backend=next_backend, map_path=path), FilePods(tmp_path / "pods.json"), print)
+        node.start()
+        node.stop()
+    assert pinned_links(links_folder(path)) == links

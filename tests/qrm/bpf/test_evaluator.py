@@ -261,7 +261,7 @@ def test_with_a_single_priority_in_the_map_the_victim_is_that_of_the_kernel(
 
 def test_attaching_without_the_hook_is_an_error(kernel: Kernel) -> None:
     with HashMap.create(name="unused", max_entries=1) as unused, pytest.raises(BpfError) as caught:
-        attach_evaluator(unused)
+        attach_evaluator(unused, "/nowhere")
     assert str(caught.value) == f"this kernel has no {HOOK}"
 
 
@@ -287,7 +287,7 @@ def test_the_evaluator_gives_way_to_another_program_that_uses_the_map(kernel: Ke
     if not evaluator.users(kernel.priorities):
         pytest.skip("listing programs needs CAP_SYS_ADMIN")
     with pytest.raises(BpfError, match=r"the program '\w+' uses the map already"):
-        attach_evaluator(kernel.priorities)
+        attach_evaluator(kernel.priorities, "/nowhere")
 
 
 HOG = """

@@ -13,7 +13,10 @@ from typing import NoReturn
 import pytest
 
 from qrm.bpf import BpfError, HashMap, InitRegistry, MapConfig, MapInitializer, MapStatus, initializer, register_init
+from qrm.bpf.links import links_folder, pinned_links, unpin_links
+from qrm.bpf.objects import BpfObject
 from tests.qrm.bpf.foreign_maps import pin_narrow_map
+from tests.support.waiting import eventually
 
 
 @pytest.fixture
@@ -43,7 +46,7 @@ def make(config: MapConfig, registry: InitRegistry) -> Iterator[Make]:
         started.close()
 
 
-def no_hook(_: HashMap) -> NoReturn:
+def no_hook(*_: object) -> NoReturn:
     raise BpfError(errno.EOPNOTSUPP, "there is no hook")
 
 
@@ -132,7 +135,7 @@ def test_a_program_that_is_attached_only_after_the_end_is_detached(make: Make) -
     release, entered = threading.Event(), threading.Event()
     program = io.BytesIO()
 
-    def attach(_: HashMap) -> io.BytesIO:
+    def attach(*_: object) -> io.BytesIO:
         entered.set()
         release.wait()
         return program
@@ -156,7 +159,7 @@ def test_the_map_works_without_the_program(make: Make) -> None:
 def test_after_the_pin_was_replaced_map_and_program_are_the_new_ones(make: Make, config: MapConfig) -> None:
     attached, programs = [], []
 
-    def attach(current: HashMap) -> io.BytesIO:
+    def attach(current: HashMap, links: str) -> io.BytesIO:
         attached.append(current.id)
         programs.append(io.BytesIO())
         return programs[-1]
@@ -199,12 +202,43 @@ def test_an_object_file_runs_on_the_pinned_map_instead_of_the_evaluator(
     make: Make, registry: InitRegistry, config: MapConfig, policy: Path
 ) -> None:
     registry.register("mine", policy)
-    priorities = make(attach=lambda _: pytest.fail("the evaluator was attached"))
+    priorities = make(attach=lambda *_: pytest.fail("the evaluator was attached"))
     priorities.attempt()
     assert priorities.status == MapStatus("mine", "", "")
     with HashMap.open_pinned(config.path) as pinned:
         assert pinned.max_entries == config.max_entries
         assert policy_runs_on(pinned)
+
+
+def test_the_program_outlives_its_agent_is_replaced_without_a_gap_and_ends_with_its_pin(
+    make: Make, registry: InitRegistry, config: MapConfig, policy: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    registry.register("mine", policy)
+    old = make()
+    old.attempt()
+    old.close()
+    with HashMap.open_pinned(config.path) as pinned:
+        runs, attach = [policy_runs_on(pinned)], BpfObject.attach
+        monkeypatch.setattr(BpfObject, "attach", lambda self: (runs.append(policy_runs_on(pinned)), attach(self)))
+        new = make()
+        new.attempt()
+        new.close()
+        assert [*runs, policy_runs_on(pinned)] == [True, True, True]
+        assert pinned_links(links_folder(config.path)) == ["policy"]
+        unpin_links(links_folder(config.path))
+        eventually(lambda: not policy_runs_on(pinned), "the kernel has released both programs")
+    assert os.listdir(os.path.dirname(config.path)).count("priorities_links") == 0
+
+
+def test_an_agent_that_cannot_attach_its_program_unpins_that_of_its_predecessor(
+    make: Make, registry: InitRegistry, config: MapConfig, policy: Path
+) -> None:
+    for source, expected in ((policy, ["policy"]), (__file__, [])):
+        registry.register("mine", source)
+        agent = make()
+        agent.attempt()
+        agent.close()
+        assert pinned_links(links_folder(config.path)) == expected
 
 
 def test_an_object_file_follows_a_pin_that_was_replaced(
@@ -224,7 +258,7 @@ def test_an_object_file_that_does_not_load_is_reported_and_the_map_still_works(
     make: Make, registry: InitRegistry
 ) -> None:
     registry.register("mine", __file__)
-    priorities = make(attach=lambda _: pytest.fail("the evaluator was attached"))
+    priorities = make(attach=lambda *_: pytest.fail("the evaluator was attached"))
     priorities.attempt()
     priorities.current().update(1, 1)
     assert priorities.status.evaluator.startswith(f"open {Path(__file__).resolve()}: ")
