@@ -128,7 +128,7 @@ def temporary_cgroup(hierarchy: str) -> Iterator[str]:
 def annotations_for(priority: int) -> Mapping[str, str]:
     """Return pod annotations that request this priority, together with a QoS level that allows the priority."""
     level = next((level for level in QoSLevel if priority in level.band), QoSLevel.SHARED)
-    return {LEVEL_KEY: level.value, ENHANCEMENT_KEY: json.dumps({PRIORITY_KEY: priority})}
+    return {LEVEL_KEY: level.value, ENHANCEMENT_KEY: json.dumps({PRIORITY_KEY: str(priority)})}
 
 
 def _create(root: Path, limit: int) -> None:

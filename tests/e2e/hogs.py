@@ -49,7 +49,7 @@ class Hog:
         level = ("reclaimed", "shared", "dedicated", "system")[min(self.priority // 100 + 1, 3)]
         annotations = {
             "katalyst.kubewharf.io/qos_level": f"{level}_cores",
-            "katalyst.kubewharf.io/memory_enhancement": json.dumps({"oom_priority": self.priority}),
+            "katalyst.kubewharf.io/memory_enhancement": json.dumps({"oom_priority": str(self.priority)}),
         }
         resources = {
             "BestEffort": {},
