@@ -49,14 +49,17 @@ def live(console: Console, title: str, limit: int) -> Iterator[View]:
 
 @contextlib.contextmanager
 def plain(console: Console, title: str, _limit: int) -> Iterator[View]:
-    """Yield a function that prints the programs' memory use as plain text, with any new lines of the explanation."""
-    known: set[str] = set()
+    """Yield a function that prints each new line of the explanation, followed by the programs' memory use."""
+    printed: set[str] = set()
 
     def show(rows: Sequence[Row], note: str) -> None:
-        if new := [line for line in note.splitlines() if line not in known]:
-            known.update(new)
-            sizes = ", ".join(f"{row.name} {'killed' if row.killed else f'{row.used} MiB'}" for row in rows)
-            for line in (*new, f"  {sizes}"):
+        if printed.issuperset(note.splitlines()):
+            return
+        priorities = ", ".join(f"{row.name} {row.priority}" for row in rows if row.priority is not None)
+        sizes = ", ".join(f"{row.name} {'killed' if row.killed else f'{row.used} MiB'}" for row in rows)
+        for line in (*note.splitlines(), priorities and f"  priorities: {priorities}", f"  {sizes}"):
+            if line and line not in printed:
+                printed.add(line)
                 console.print(f"   {line}", highlight=False, markup=False, soft_wrap=True)
 
     console.print(title, highlight=False, markup=False)

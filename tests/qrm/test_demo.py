@@ -96,6 +96,16 @@ def parents(group: Path) -> set[int]:
         return set()
 
 
+def test_plain_output_has_the_priorities_and_repeats_no_line(capsys: pytest.CaptureFixture[str]) -> None:
+    rows = [view.Row("shop", 150, 50), view.Row("backup", -80, 30)]
+    with view.plain(Console(), "title", 200) as show:
+        for note in ("The start.", "The start.", "Nothing has grown yet."):
+            show(rows, note)
+    lines = capsys.readouterr().out.splitlines()
+    assert "     priorities: shop 150, backup -80" in lines
+    assert len(lines) == len(set(lines)) == 5
+
+
 def test_the_picture_shows_who_uses_the_memory_and_who_was_killed(capsys: pytest.CaptureFixture[str]) -> None:
     rows = [
         view.Row("web shop", 150, 142),
