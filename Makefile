@@ -106,7 +106,7 @@ test-lower-bounds: .venv-lowest/.installed  ## run `make test` on Python 3.11 wi
 test-releases:  ## install, upgrade and uninstall the releases of other projects (RELEASES=folder)
 	@$(MAKE) --no-print-directory test-kube PYTEST_ARGS="-m releases --numprocesses 0 $(PYTEST_ARGS)"
 
-test-e2e: kube  ## install everything on a real node in QEMU, and run out of memory (as root; E2E_TRIALS=20)
+test-e2e: kube  ## install everything on a real node in QEMU, and run out of memory (as root; E2E_TRIALS=20, E2E_NODES=50)
 	PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --verbose --durations 20 --numprocesses 2 --dist loadgroup tests/e2e $(PYTEST_ARGS)
 
 # The etcd of `make kube` is too old for streamed lists, so Debian's is used where it can be downloaded.

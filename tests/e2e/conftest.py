@@ -9,7 +9,7 @@ from tests.e2e.disk import build_disk, what_is_missing
 from tests.e2e.hogs import Hogs
 from tests.e2e.node import Node, running_node
 
-SECOND_GUEST = ("test_map", "test_sedna")
+SECOND_GUEST = ("test_leaks", "test_map")
 """A guest uses one core, so `make test-e2e` runs two. These modules take about as long as all others."""
 
 

@@ -37,20 +37,27 @@ _END = re.compile(r"Killed process \d+ \((?:hog:)?(?P<killed>.*?)\)|sig=15 .* co
 class Hog:
     name: str
     """At most 11 characters, because it is part of the name of the process."""
-    priority: int
+    priority: int | None
+    """None for a pod without annotations."""
     qos_class: Literal["BestEffort", "Burstable", "Guaranteed"] = "Burstable"
     mib: int = 0
     """Its size after the start."""
     helper: str = ""
     """Perl code that runs in a second process of its container, under the same name."""
     owner: dict[str, Any] | None = None
+    priority_class: str = ""
 
-    def manifest(self) -> dict[str, Any]:
-        level = ("reclaimed", "shared", "dedicated", "system")[min(self.priority // 100 + 1, 3)]
-        annotations = {
+    def annotations(self) -> dict[str, str]:
+        if self.priority is None:
+            return {}
+        level = ("reclaimed", "shared", "dedicated", "system")[min(max(self.priority // 100 + 1, 0), 3)]
+        return {
             "katalyst.kubewharf.io/qos_level": f"{level}_cores",
             "katalyst.kubewharf.io/memory_enhancement": json.dumps({"oom_priority": str(self.priority)}),
         }
+
+    def manifest(self) -> dict[str, Any]:
+        annotations = self.annotations()
         resources = {
             "BestEffort": {},
             "Burstable": {"requests": {"memory": "50Mi"}},
@@ -59,7 +66,7 @@ class Hog:
         metadata = {"name": self.name, "namespace": NAMESPACE, "labels": {"app": "hog"}, "annotations": annotations}
         if self.owner:
             metadata["ownerReferences"] = [self.owner]
-        spec = pod_spec(self.name, resources=resources[self.qos_class])
+        spec = pod_spec(self.name, resources=resources[self.qos_class]) | {"priorityClassName": self.priority_class}
         if self.helper:
             start = f"if (!fork) {{ $0 = 'hog:{self.name}'; {self.helper}; sleep }} exec 'perl', '/hog.pl'"
             spec["containers"][0]["command"] = ["perl", "-e", start]
@@ -134,7 +141,7 @@ class Hogs:
         return min(int(limit) - int(used) + values["inactive_file"], values["MemAvailable:"] * 1024) >> 20
 
     def set_priority(self, name: str, priority: int) -> None:
-        annotations = Hog(name, priority).manifest()["metadata"]["annotations"]
+        annotations = Hog(name, priority).annotations()
         self._node.client.resource("v1", "Pod").patch(f"{NAMESPACE}/{name}", {"metadata": {"annotations": annotations}})
 
     def move_to_sandbox(self, name: str) -> None:
@@ -165,12 +172,16 @@ class Hogs:
         return {pod["metadata"]["name"] for pod in pods if pod["status"]["phase"] in ("Pending", "Running")}
 
     def ends_until(self, name: str) -> dict[str, str]:
-        """Wait until a pod has ended. Return all that have ended, in order, each with "killed" or "evicted".
+        """Wait until a pod has ended, and then return `ends`."""
+        until(lambda: name not in self.running(), f"{name} has ended")
+        return self.ends()
+
+    def ends(self) -> dict[str, str]:
+        """Return the hogs that have ended, in order, each with "killed" or "evicted".
 
         The order is that of the kernel's log, which has OOM kills, and the SIGTERM with which an eviction starts. A
         killed process that is not a hog appears with its command.
         """
-        until(lambda: name not in self.running(), f"{name} has ended")
         ends: dict[str, str] = {}
         for match in _END.finditer(self._node.guest("dmesg")):
             ends.setdefault(match[match.lastgroup], match.lastgroup)
