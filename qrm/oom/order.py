@@ -128,7 +128,9 @@ def adjustments(
     """Return the `oom_score_adj` that each container needs so that the kernel follows the priorities.
 
     A container that is not in the result keeps its original value, `Container.native`. A container is left out if its
-    `priority_applies` is false, or if all containers have the same priority.
+    `priority_applies` is false, or if all containers have the same priority. A critical pod that has the same priority
+    as the others only because a Guaranteed pod runs gets the value 0. That is below every Burstable pod, but still far
+    above the Guaranteed pod.
 
     The `oom_score_adj` values are shifted in groups. The containers with the lowest priority form one group, and the
     containers of each remaining pod form another. All values in a group are shifted by the same amount, so within a
@@ -144,7 +146,9 @@ def adjustments(
     victims = next_victims(ordered)
     lowest = min((container.priority for container in ordered), default=IGNORED)
     if not victims and not any(IGNORED < each < lowest for each in starting):
-        return {}
+        # A critical pod that has to yield to a Guaranteed pod keeps as much protection as is safe; see `automatic`.
+        effective = effective_priority(ordered)
+        return {each: 0 for each in ordered if each.native > 0 and effective(each.priority) < each.priority}
     pods: dict[str, list[Container]] = {}
     for container in ordered:
         if container not in victims:

@@ -171,14 +171,11 @@ def test_a_guaranteed_pod_survives_leaks_on_the_host_and_in_a_node_critical_pod(
     wait_for_count(node, f"{pod['status']['podIP']}:8080", 4)
     hogs.grow("host", UNLIMITED)
     node.guest("HOSTNAME=host choom -n 0 perl - || true", stdin=(GUEST / "hog.pl").read_text())
-    assert [*hogs.ends()] == ["dns", "host"]
+    assert [*hogs.ends()] == (["dns", "host"] if backend == "map" else ["host"])
 
     hogs.reset()
-    hogs.start(Hog("other-dns", None, priority_class=CLUSTER_CRITICAL))
     hogs.grow("proxy")
-    ends = hogs.ends_until("proxy")
-    assert "other-dns" in ends
-    assert "database" not in ends
+    assert "database" not in hogs.ends_until("proxy")
 
 
 @pytest.fixture(scope="module")

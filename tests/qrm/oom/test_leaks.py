@@ -74,11 +74,13 @@ def annotated(base: Container, priority: int) -> Container:
 @pytest.mark.parametrize(
     ("node", "leak", "expected"),
     [
-        ([DNS, WEB, DATABASE], host_program(), "dns web host"),
+        ([DNS, WEB, DATABASE], host_program(), "web host"),
+        ([DNS, DATABASE], host_program(), "host"),
+        ([DNS, WEB, DATABASE], container("proxy", "Burstable", 0, NODE_CRITICAL), "web dns proxy"),
         ([DNS, DATABASE], container("proxy", "Burstable", 0, NODE_CRITICAL), "dns proxy"),
         ([DNS, annotated(DATABASE, 199)], container("proxy", "Burstable", 0, NODE_CRITICAL), "dns proxy"),
         ([DNS, annotated(DATABASE, 199)], container("opted-out", "BestEffort", 0, "", IGNORED), "opted-out"),
-        ([DNS, annotated(DATABASE, 199), WEB], host_program(), "web dns host"),
+        ([DNS, annotated(DATABASE, 199), WEB], host_program(), "web host"),
         ([DNS, annotated(DATABASE, -80)], WEB, "database web"),
         ([annotated(DNS, 300), DATABASE], container("proxy", "Burstable", 0, NODE_CRITICAL), "database dns proxy"),
         ([WEB], replace(DNS, native=1000), "web dns"),
