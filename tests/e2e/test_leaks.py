@@ -173,7 +173,7 @@ def test_a_guaranteed_pod_survives_leaks_on_the_host_and_in_a_node_critical_pod(
     node.guest("HOSTNAME=host choom -n 0 perl - || true", stdin=(GUEST / "hog.pl").read_text())
     assert [*hogs.ends()] == (["dns", "host"] if backend == "map" else ["host"])
 
-    hogs.reset()
+    node.guest("dmesg --clear")
     hogs.grow("proxy")
     assert "database" not in hogs.ends_until("proxy")
 
