@@ -96,6 +96,8 @@ class Container:
     """The processes that the kernel may kill, with their current values: {process ID: oom_score_adj}."""
     raised: frozenset[int] = field(default=frozenset(), compare=False)
     """The `oom_score_adj` values above `native` that the container's processes have set for themselves."""
+    in_guaranteed_pod: bool = False
+    """See `qrm.pods.Pod.guaranteed`. The container's processes may have raised their own `oom_score_adj`."""
 
     @property
     def highest(self) -> int:
@@ -104,8 +106,8 @@ class Container:
 
     @property
     def guaranteed(self) -> bool:
-        """Whether the kubelet protects the container from the OOM killer, as it does in a Guaranteed pod."""
-        return self.native == GUARANTEED
+        """Whether the container belongs to a Guaranteed pod, or has the same protection from the OOM killer."""
+        return self.in_guaranteed_pod or self.native == GUARANTEED
 
     @property
     def priority_applies(self) -> bool:
@@ -130,7 +132,7 @@ def adjustments(
     A container that is not in the result keeps its original value, `Container.native`. A container is left out if its
     `priority_applies` is false, or if all containers have the same priority. A critical pod that has the same priority
     as the others only because a Guaranteed pod runs gets the value 0. That is below every Burstable pod, but still far
-    above the Guaranteed pod.
+    above the Guaranteed pod, unless a process of a Guaranteed pod has raised its own value.
 
     The `oom_score_adj` values are shifted in groups. The containers with the lowest priority form one group, and the
     containers of each remaining pod form another. All values in a group are shifted by the same amount, so within a
@@ -147,6 +149,8 @@ def adjustments(
     lowest = min((container.priority for container in ordered), default=IGNORED)
     if not victims and not any(IGNORED < each < lowest for each in starting):
         # A critical pod that has to yield to a Guaranteed pod keeps as much protection as is safe; see `automatic`.
+        if any(each.guaranteed and each.highest > GUARANTEED for each in ordered):
+            return {}
         effective = effective_priority(ordered)
         return {each: 0 for each in ordered if each.native > 0 and effective(each.priority) < each.priority}
     pods: dict[str, list[Container]] = {}

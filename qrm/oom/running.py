@@ -68,6 +68,7 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
                         cgroup=path.removeprefix(finder.root),
                         cgroup_id=os.stat(inner).st_ino,
                         oom_group=is_oom_group(path) or is_oom_group(inner),
+                        in_guaranteed_pod=pod.guaranteed,
                         processes=scores,
                         raised=frozenset(natives - {native}),
                     )

@@ -155,3 +155,9 @@ def test_reports_use_the_priority_that_a_critical_pod_has_on_the_node() -> None:
     verdict = judge(kill(7, limit="/"), node)
     assert (verdict.text, verdict.spared) == ("the kernel killed dns (priority 0)", None)
     assert explain(node, TOTAL).splitlines()[2].split()[:4] == ["1.", "dns", "priority", "0"]
+
+
+@pytest.mark.parametrize("own_value", [-996, -797, 0])
+def test_a_guaranteed_pod_that_has_raised_its_own_value_is_not_raised_further(own_value: int) -> None:
+    database = replace(DATABASE, native=own_value, in_guaranteed_pod=True)
+    assert adjustments([DNS, WEB, database]) == {}
