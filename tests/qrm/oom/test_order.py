@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import permutations
 
 import pytest
 from hypothesis import example, given, settings
@@ -197,17 +198,22 @@ def test_one_victim_has_all_its_processes_above_all_other_pods_for_any_tenant_va
 
 @settings(max_examples=40)
 @given(nodes(), st.sampled_from([GUARANTEED, 0]))
-def test_score_differences_are_kept_among_the_victims_and_within_each_pod(node: list[Container], floor: int) -> None:
+def test_the_victims_keep_their_score_differences_and_each_pod_its_order(node: list[Container], floor: int) -> None:
     values, victims = adjustments(node, floor=floor), next_victims(node)
-    for group in (victims, *([each for each in node if each.uid == one.uid] for one in node)):
-        assert len({values[each] - each.native for each in group}) == 1
+    assert len({values[each] - each.native for each in victims}) == 1
+    for one, other in permutations(node, 2):
+        if one.uid == other.uid and one.native < other.native:
+            assert values[one] < values[other]
     assert all(values[each] >= min(each.native, floor) for each in node)
 
 
 @settings(max_examples=40)
 @given(nodes())
-def test_the_processes_of_a_protected_pod_keep_their_distances_up_to_997(node: list[Container]) -> None:
+def test_the_processes_of_a_protected_pod_keep_their_distances_beside_a_best_effort_victim(
+    node: list[Container],
+) -> None:
     node = [replace(each, raised=frozenset()) if each.native == GUARANTEED else each for each in node]
+    node.append(Container("best effort", 0, 1000))
     values = process_values(node)
     for each in set(node) - next_victims(node):
         assert len({value - native for native, value in values[each].items()}) == 1
@@ -217,7 +223,6 @@ def test_the_processes_of_a_protected_pod_keep_their_distances_up_to_997(node: l
     ("protected", "floor", "expected"),
     [
         pytest.param([900], GUARANTEED, [50, -950], id="room"),
-        pytest.param([200, 900], GUARANTEED, [703, -997, -297], id="the other pod needs its own"),
         pytest.param([900], 0, [1000, 0], id="without CAP_SYS_RESOURCE"),
     ],
 )

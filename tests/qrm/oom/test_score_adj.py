@@ -443,27 +443,27 @@ def test_a_container_that_cannot_be_restored_does_not_harm_the_others(
 
 def test_processes_keep_their_differences_across_restarts_and_get_them_back(privileged: Node) -> None:
     node = privileged
-    low, high = node.pod("low", -50, 100, 400), node.pod("high", 150, 0, 697)  # cannot be lowered far enough
+    low, high = node.pod("low", -50, 0, 300), node.pod("high", 150, 0)
     ScoreAdjuster(node.root).sync([low, high])  # and is killed
-    assert node.values(low) == [700, 1000]
-    node.start(low.containers["main"], 700)  # a child inherits the changed value
-    node.start(low.containers["main"], 100)  # `kubectl exec` starts it with the native one
+    assert node.values(low) == [3, 303]
+    node.start(low.containers["main"], 3)  # a child inherits the changed value
+    node.start(low.containers["main"], 0)  # `kubectl exec` starts it with the native one
     restarted = ScoreAdjuster(node.root)
     restarted.sync([low, high])
-    assert node.values(low) == [700, 1000, 700, 700]
+    assert node.values(low) == [3, 303, 3, 3]
     restarted.close()
-    assert node.values(low) == [100, 400, 100, 100]
+    assert node.values(low) == [0, 300, 0, 0]
 
 
 def test_a_value_that_a_process_chooses_later_becomes_its_native_one(privileged: Node) -> None:
     node = privileged
-    low, high = node.pod("low", -50, 0), node.pod("high", 150, 100, 100)
+    low, high = node.pod("low", -50, 900), node.pod("high", 150, 100, 100)
     adjuster = ScoreAdjuster(node.root)
     adjuster.sync([low, high])
     node.written[processes(node.cgroup(high))[1]] = 400
     for _ in range(2):
         adjuster.sync([low, high])
-        assert node.values(high) == [-997, -697]
+        assert node.values(high) == [-400, -100]
     adjuster.close()
     assert node.values(high) == [100, 400]
 
