@@ -136,7 +136,8 @@ def adjustments(
 
     The `oom_score_adj` values are shifted in groups. The containers with the lowest priority form one group, and the
     containers of each remaining pod form another. All values in a group are shifted by the same amount, so within a
-    group the kernel kills in the same order as it would without priorities.
+    group the kernel kills in the same order as it would without priorities. But the victims are not raised for the sake
+    of these distances. If a more important pod does not fit below the victims, its values move closer together.
 
     :param starting: the priorities of pods that might start a container at any moment. Such a pod might also stay
         pending, so it never changes the order of the running containers. It matters only if all running containers have
@@ -160,16 +161,22 @@ def adjustments(
     spans = {uid: (min(each.native for each in pod), max(each.highest for each in pod)) for uid, pod in pods.items()}
 
     # `level` is the `oom_score_adj` of the victim with the highest native value. No pod may be lowered below `floor`,
-    # so the level has to be at least `needed` for the more important pods to stay 1000 below the level.
+    # so the level has to be at least `needed` for the more important pods to stay 1000 below the level. If such a pod
+    # has different values, it needs only the `room` that keeps them distinct, because `protected_ceiling` cuts them
+    # off. Without the right to lower values, nothing is cut off.
     granted = max((container.native for container in victims), default=HIGHEST)
-    needed = HIGHEST + max(high - low + min(low, floor) for low, high in spans.values())
+    room = _STEPS if floor < 0 else 2 * HIGHEST
+    needed = HIGHEST + max(min(high - low, room) + min(low, floor) for low, high in spans.values())
     level = min(max(granted, needed), HIGHEST)
 
     values = {container: container.native + level - granted for container in victims}
+    ceiling = level - HIGHEST if floor < 0 else HIGHEST
     common = level - HIGHEST - max(high for _, high in spans.values())
     for uid, pod in pods.items():
         shift = min(0, max(common, floor - spans[uid][0]))
-        values |= {container: container.native + shift for container in pod}
+        for rank, native in enumerate(sorted({each.native for each in pod}, reverse=True)):
+            limit = max(ceiling - rank, min(native, floor))
+            values |= {each: min(native + shift, limit) for each in pod if each.native == native}
     return values
 
 

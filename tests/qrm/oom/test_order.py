@@ -183,6 +183,12 @@ def test_victims_are_raised_only_if_a_more_important_pod_cannot_be_lowered_furth
         )
 
 
+@given(nodes())
+def test_no_value_that_a_tenant_chooses_raises_a_victim_above_6(node: list[Container]) -> None:
+    values = adjustments(node)
+    assert max(values[each] for each in next_victims(node)) <= max(6, *(each.native for each in next_victims(node)))
+
+
 def test_a_process_that_chooses_new_values_after_the_calculation_does_not_become_unkillable() -> None:
     assert set(process_adjustments([0, 1, 2, 3, 4], GUARANTEED, ceiling=GUARANTEED).values()) == {GUARANTEED}
 
@@ -223,6 +229,7 @@ def test_the_processes_of_a_protected_pod_keep_their_distances_beside_a_best_eff
     ("protected", "floor", "expected"),
     [
         pytest.param([900], GUARANTEED, [50, -950], id="room"),
+        pytest.param([200, 900], GUARANTEED, [50, -997, -950], id="the values of the other pod move together"),
         pytest.param([900], 0, [1000, 0], id="without CAP_SYS_RESOURCE"),
     ],
 )
