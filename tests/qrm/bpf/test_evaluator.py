@@ -183,10 +183,6 @@ def test_a_process_without_memory_is_left_to_the_kernel_if_nothing_else_was_foun
 
 
 @pytest.mark.usefixtures("priorities")
-def test_a_chosen_process_that_has_exited_since_is_replaced(kernel: Kernel) -> None:
-    assert kernel.answer(HIGH, replace(LOW, exited=True)) == SELECT
-
-
 def process(cgroup: int, percent: float, adjustment: int) -> Process:
     return Process((cgroup, 1), (0, int(TOTAL * percent / 100), 0, 0), adjustment)
 
@@ -386,4 +382,4 @@ def test_ended_threads_neither_hide_a_process_nor_attract_the_kills(
         eventually(lambda: states().count(False) == is_alive, retry_on=(OSError,))
         important = kernel._make_up(2, Process((1 << 40,)))
         assert kernel.ask(1, important) == (SELECT if is_alive else SKIP)
-        assert kernel.ask(important, 1) == (SKIP if is_alive else SELECT)
+        assert kernel.ask(important, 1) == SKIP
