@@ -133,9 +133,11 @@ static __always_inline enum verdict evaluate(struct task_struct *task, struct oo
 	if (READ(flags_of(BPF_CORE_READ(task, mm))) & 1UL << MMF_OOM_SKIP)
 		return SKIP; /* the kernel has freed its memory already, or cannot */
 
-	chosen = chosen ? thread_with_memory(chosen) : NULL;
 	if (!chosen)
 		return SELECT;
+	chosen = thread_with_memory(chosen);
+	if (!chosen) /* it has exited since, and only it was compared with the earlier processes; the kernel searches again */
+		return SKIP;
 
 	long ours = priority(task), our_points = badness(task, total_pages);
 	long theirs = priority(chosen), their_points = badness(chosen, total_pages);

@@ -183,6 +183,11 @@ def test_a_process_without_memory_is_left_to_the_kernel_if_nothing_else_was_foun
 
 
 @pytest.mark.usefixtures("priorities")
+@pytest.mark.usefixtures("priorities")
+def test_a_chosen_process_that_has_exited_since_is_kept_as_the_kernel_would_keep_it(kernel: Kernel) -> None:
+    assert kernel.answer(HIGH, replace(LOW, exited=True)) == SKIP
+
+
 def process(cgroup: int, percent: float, adjustment: int) -> Process:
     return Process((cgroup, 1), (0, int(TOTAL * percent / 100), 0, 0), adjustment)
 
