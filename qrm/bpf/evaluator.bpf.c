@@ -44,7 +44,10 @@ static __noinline struct task_struct *thread_with_memory(struct task_struct *tas
 	return node && node != head && BPF_CORE_READ(signal, live.counter) > 0 ? task : NULL;
 }
 
-/* The entry of the thread's cgroup, or of the nearest ancestor that has one. */
+/*
+ * The entry of the thread's cgroup, or of the nearest ancestor that has one. With a user namespace, an unprivileged
+ * process can nest cgroups without end. So if the search reaches its limit, the process gets the lowest priority.
+ */
 static __noinline long priority(struct task_struct *thread)
 {
 	struct css_set *set = BPF_CORE_READ(thread, cgroups);
@@ -58,7 +61,7 @@ static __noinline long priority(struct task_struct *thread)
 			return *entry;
 		css = BPF_CORE_READ(css, parent);
 	}
-	return NO_ENTRY;
+	return css ? -NO_ENTRY : NO_ENTRY;
 }
 
 /*

@@ -332,6 +332,19 @@ def test_real_processes_are_compared_by_the_priority_of_their_cgroup_and_then_by
             assert kernel.ask(big, small) == (SELECT if victim == big else SKIP)
 
 
+@pytest.mark.parametrize("depth", [3, 16, 40])
+def test_nested_cgroups_do_not_hide_a_process(kernel: Kernel, cgroup: Callable[[str], Path], depth: int) -> None:
+    folder = cgroup("cpu")
+    innermost = folder.joinpath(*["nested"] * depth)
+    innermost.mkdir(parents=True)
+    replace_entries(kernel, {os.stat(folder).st_ino: -100, 1 << 40: 150, 1 << 41: 199})
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as tenant:
+        kernel.run("adopt", 1)
+        (innermost / "cgroup.procs").write_text(str(tenant.pid))
+        kernel._make_up(2, process(1 << 40, 1, -997))
+        assert (kernel.ask(1, 2), kernel.ask(2, 1)) == (SELECT, SKIP)
+
+
 TRACED = """
 import ctypes, sys, threading
 libc, end = ctypes.CDLL(None), threading.Event()
