@@ -64,19 +64,24 @@ static __noinline long priority(struct task_struct *thread)
 	return css ? -NO_ENTRY : NO_ENTRY;
 }
 
+/* A process that has hidden its memory from thread_with_memory() counts as using all pages, so hiding gains nothing. */
+static __noinline long used_pages(struct task_struct *thread, unsigned long total_pages)
+{
+	struct mm_struct *mm = BPF_CORE_READ(thread, mm);
+	long pages = mm ? BPF_CORE_READ(mm, pgtables_bytes.counter) / page_size : total_pages;
+
+	for (int i = 0; mm && i < NR_MM_COUNTERS; i++)
+		pages += READ(page_counter_of(mm, i));
+	return pages;
+}
+
 /*
  * Like oom_badness(): the pages in use, plus oom_score_adj thousandths of all pages. oc->chosen_points is of no use,
- * because the kernel does not compute it for a process that a program selects. A process that has hidden its memory
- * from thread_with_memory() is assumed to use all pages, so that hiding gains nothing.
+ * because the kernel does not compute it for a process that a program selects.
  */
 static __noinline long badness(struct task_struct *thread, unsigned long total_pages)
 {
-	struct mm_struct *mm = BPF_CORE_READ(thread, mm);
-	long points = mm ? BPF_CORE_READ(mm, pgtables_bytes.counter) / page_size : total_pages;
-
-	for (int i = 0; mm && i < NR_MM_COUNTERS; i++)
-		points += READ(page_counter_of(mm, i));
-	return points + BPF_CORE_READ(thread, signal, oom_score_adj) * (long)(total_pages / 1000);
+	return used_pages(thread, total_pages) + BPF_CORE_READ(thread, signal, oom_score_adj) * (long)(total_pages / 1000);
 }
 
 struct search {
@@ -103,7 +108,8 @@ static __noinline long has_entry_beyond(long priority, long direction)
  *
  * The kernel shows us each process only once. So the victim is independent of the order of the search only if all
  * comparisons agree with one ranking, and comparing only the points would contradict the priorities. We call a process
- * without a priority large if its points amount to a tenth of the memory, and use this ranking:
+ * without a priority large if its points amount to a tenth of the memory, or if it holds a third of the memory in spite
+ * of a negative oom_score_adj. The ranking is:
  *
  * 1. the pods with the lowest priority, and the large processes, by points;
  * 2. the pods with other priorities than the lowest and the highest, by priority;
@@ -112,9 +118,12 @@ static __noinline long has_entry_beyond(long priority, long direction)
  * So a leak does not wait behind the important pods, and a small daemon does not die in place of an unimportant pod.
  * If all pods have the same priority, the ranking is that of the kernel.
  */
-static __always_inline long pod_dies_first(long priority, long pod_points, long other_points, unsigned long total_pages)
+static __always_inline long pod_dies_first(long priority, long pod_points, struct task_struct *other,
+					   unsigned long total_pages)
 {
-	if (other_points >= (long)(total_pages / 10))
+	long other_points = badness(other, total_pages);
+
+	if (other_points >= (long)(total_pages / 10) || used_pages(other, total_pages) >= (long)(total_pages / 3))
 		return pod_points >= other_points && !has_entry_beyond(priority, -1);
 	return pod_points >= other_points || has_entry_beyond(priority, 1);
 }
@@ -148,9 +157,9 @@ static __always_inline enum verdict evaluate(struct task_struct *task, struct oo
 	if (ours == theirs)
 		return our_points >= their_points ? SELECT : SKIP;
 	if (theirs == NO_ENTRY)
-		return pod_dies_first(ours, our_points, their_points, total_pages) ? SELECT : SKIP;
+		return pod_dies_first(ours, our_points, chosen, total_pages) ? SELECT : SKIP;
 	if (ours == NO_ENTRY)
-		return pod_dies_first(theirs, their_points, our_points, total_pages) ? SKIP : SELECT;
+		return pod_dies_first(theirs, their_points, task, total_pages) ? SKIP : SELECT;
 	return ours < theirs ? SELECT : SKIP;
 }
 
