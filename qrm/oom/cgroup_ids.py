@@ -45,15 +45,21 @@ class CgroupIds:
         self._root = root
         self._finder = CgroupFinder(root)
         self._ids: dict[str, int] = {}
+        self._started: set[str] = set()  # the containers whose cgroups have had a process
 
     def find(self, containers: Collection[str]) -> dict[str, int]:
         """Return {container ID: cgroup ID} for `containers`, which must be all containers on this node.
 
-        Containers without a cgroup are missing from the result: they have ended, or are just starting.
+        Containers without a cgroup are missing from the result: they have ended, or are just starting. A container is
+        also missing if all its processes have ended, although the runtime has not removed its cgroup yet.
         """
+        paths = self._finder.find(containers)
+        running = {container for container, path in paths.items() if not _is_empty(path)}
+        self._started = running | self._started.intersection(paths)
         self._ids = {
             container: number
-            for container, path in self._finder.find(containers).items()
+            for container, path in paths.items()
+            if container in running or container not in self._started
             if (number := self._ids.get(container) or _id(path))
         }
         return self._ids
@@ -80,6 +86,15 @@ class CgroupIds:
         numbers = {path: number for path in walk(self._root) if (number := _id(path)) is not None}
         of_pod = frozenset(number for path, number in numbers.items() if any(name in f"{path}/" for name in names))
         return PodCgroups(of_pod, frozenset(numbers.values() if os.stat(self._root).st_ino == _ROOT_INODE else ()))
+
+
+def _is_empty(path: str) -> bool:
+    """Return whether a cgroup has no processes. On cgroup v1, only a cgroup that has been removed counts as empty."""
+    try:
+        with open(f"{path}/cgroup.events", "rb") as events:
+            return b"populated 0" in events.read()
+    except OSError:
+        return not os.path.exists(path)
 
 
 def _id(path: str) -> int | None:

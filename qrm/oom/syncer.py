@@ -63,6 +63,7 @@ class Syncer:
         self._missed: frozenset[int] = frozenset()
         self._pods: Collection[Pod] = ()
         self._ids: Mapping[str, int] = {}  # {container ID: cgroup ID} for the containers of `_pods`
+        self._listed: list[str] = []  # the IDs of the containers that the statuses of `_pods` name
         # The UIDs that were passed to `remove`. The pod list can lag behind, so `sync` must skip these pods.
         self._removed: set[str] = set()
 
@@ -79,15 +80,18 @@ class Syncer:
             return
         priorities = self._maps.current()
         containers = [container for pod in pods for container in pod.containers.values()]
+        # The entry of an ended container would hide the lowest priority from the evaluator, so it is removed at once.
+        alive = self._cgroups.find(self._listed)
+        ended = {self._ids[each] for each in self._listed if each in self._ids and each not in alive}
         found = dict(self._cgroups.find(containers))
         for index, pod in enumerate(pods):
             if others := {f"cgroup {number}": number for number in self._cgroups.unlisted(pod)}:
                 found |= others
                 pods[index] = replace(pod, containers={**pod.containers, **{name: name for name in others}})
         check_found(containers, found)
-        self._pods, self._ids = pods, found
+        self._pods, self._ids, self._listed = pods, found, containers
         desired = desired_entries(pods, found.get)
-        change = diff(dict(priorities.items()), desired, missed=self._missed, capacity=priorities.max_entries)
+        change = diff(dict(priorities.items()), desired, missed=self._missed | ended, capacity=priorities.max_entries)
         for key in change.remove:
             priorities.delete(key)
         priorities.update_batch(change.write)

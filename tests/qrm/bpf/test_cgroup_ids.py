@@ -107,3 +107,21 @@ def test_a_cgroup_that_the_status_does_not_list_has_an_entry_unless_it_is_that_o
     priorities = MemoryMap()
     Syncer(OneMap(priorities), CgroupIds(str(tmp_path))).sync([Pod("shop", "web", UID, {}, {"main": FIRST})])
     assert priorities.content.keys() == ({listed, other} if has_entry else {listed})
+
+
+@pytest.mark.parametrize("still_listed", [True, False])
+def test_the_entry_of_a_container_is_removed_as_soon_as_its_processes_have_ended(
+    tmp_path: Path, still_listed: bool
+) -> None:
+    for container in (FIRST, SECOND):
+        (tmp_path / container).mkdir()
+        (tmp_path / container / "cgroup.events").write_text("populated 1\nfrozen 0\n")
+    pods = [Pod("default", name[0], name[0], containers={"main": name}) for name in (FIRST, SECOND)]
+    priorities = MemoryMap()
+    syncer = Syncer(OneMap(priorities), CgroupIds(str(tmp_path)))
+    syncer.sync(pods)
+    (first, _) = priorities.content
+    (tmp_path / SECOND / "cgroup.events").write_text("populated 0\nfrozen 0\n")
+    for _ in range(2):
+        syncer.sync(pods if still_listed else pods[:1])
+        assert list(priorities.content) == [first]
