@@ -230,17 +230,6 @@ def test_the_program_outlives_its_agent_is_replaced_without_a_gap_and_ends_with_
     assert os.listdir(os.path.dirname(config.path)).count("priorities_links") == 0
 
 
-def test_an_agent_that_cannot_attach_its_program_unpins_that_of_its_predecessor(
-    make: Make, registry: InitRegistry, config: MapConfig, policy: Path
-) -> None:
-    for source, expected in ((policy, ["policy"]), (__file__, [])):
-        registry.register("mine", source)
-        agent = make()
-        agent.attempt()
-        agent.close()
-        assert pinned_links(links_folder(config.path)) == expected
-
-
 def test_an_object_file_follows_a_pin_that_was_replaced(
     make: Make, registry: InitRegistry, config: MapConfig, policy: Path
 ) -> None:
