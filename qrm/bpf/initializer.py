@@ -15,14 +15,13 @@ import logging
 import os
 import threading
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple, Protocol, Self
 
 from qrm.bpf.evaluator import attach_evaluator, attach_policy
-from qrm.bpf.links import links_folder, unpin_links
+from qrm.bpf.links import links_folder, pinned_links
 from qrm.bpf.maps import HashMap
 from qrm.errors import BpfError
 
@@ -62,6 +61,9 @@ def reuse_or_create(config: MapConfig) -> HashMap:
 
 class Attachment(Protocol):
     """Programs that are attached to the kernel."""
+
+    def pin_links(self, folder: str) -> None:
+        """Pin the links of the programs again."""
 
     def close(self) -> None:
         """Close the programs. They stay attached if their links are pinned."""
@@ -164,6 +166,7 @@ class MapInitializer:
         self._program: Attachment | None = None
         self._program_map = 0  # the ID of the map in the last attempt to attach the BPF program
         self._program_problem = "not attached yet"
+        self._pins: set[str] = set()  # the names of the pinned links of `_program`
         self._wake = threading.Event()
         self._stopped = False
         self._thread = threading.Thread(target=self._run, name="bpf-map-initializer", daemon=True)
@@ -282,7 +285,12 @@ class MapInitializer:
             raise
 
     def _use_map(self) -> None:
-        """Attach the BPF program that reads the pinned map. Attaching is tried only once for each map."""
+        """Attach the BPF program that reads the pinned map, and keep its links pinned.
+
+        Attaching is tried only once for each map, unless the program of an earlier agent is pinned. That program proves
+        that the kernel accepts programs, and it keeps deciding until an attempt succeeds.
+        """
+        links = links_folder(self.config.path)
         try:
             # Open a separate descriptor for the map. Another thread could call `current`, which may close `self._map`.
             pinned = HashMap.open_pinned(self.config.path)
@@ -290,23 +298,36 @@ class MapInitializer:
             return
         with pinned:
             if pinned.id == self._program_map:
+                self._restore_pins(links)
                 return
+            problem = self._program_problem
             with self._lock:
                 self._close_program()
             self._program_map = pinned.id
-            links = links_folder(self.config.path)
             try:
                 program = self._attach(pinned, links)
             except Exception as error:  # noqa: BLE001 - keep the map, because other BPF programs may read it
-                _log.info("this process does not make the kernel use the BPF map: %s", error)
+                if str(error) != problem:
+                    _log.info("this process does not make the kernel use the BPF map: %s", error)
                 self._program_problem = str(error)
-                with suppress(BpfError):  # a program of an earlier agent might read a map that nobody updates
-                    unpin_links(links)
+                if pinned_links(links):
+                    self._program_map = 0
                 return
         with self._lock:
-            self._program, self._program_problem = program, ""
+            self._program, self._program_problem, self._pins = program, "", set(pinned_links(links))
             if self._stopped:  # `close` was called in the meantime and may have missed this program, so close it here
                 self._close_program()
+
+    def _restore_pins(self, links: str) -> None:
+        """Pin the links again if someone has removed them, such as an earlier agent that was uninstalled late."""
+        with self._lock:
+            if self._program is not None and not self._pins <= set(pinned_links(links)):
+                _log.warning("a pin in %s has disappeared; pinning the BPF program again", links)
+                try:
+                    self._program.pin_links(links)
+                except BpfError as error:
+                    _log.warning("the kernel follows the BPF map only while this process runs: %s", error)
+                    self._pins = set()
 
     def _drop(self) -> None:
         if self._map is not None:

@@ -33,6 +33,7 @@ class BpfObject:
     def __init__(self, path: Path, *, maps: Mapping[str, HashMap] | None = None, constants: bytes = b"") -> None:
         self._path = path
         self._links: dict[str, int] = {}  # by the name of the program
+        self._disconnected: set[str] = set()  # the programs whose links libbpf no longer closes
         with ExitStack() as undo:
             self._object = call("bpf_object__open_file", os.fsencode(path), None, attempt=f"open {path}")
             undo.callback(library().bpf_object__close, self._object)
@@ -70,8 +71,10 @@ class BpfObject:
                     os.unlink(new)
                 call("bpf_obj_pin", fd, os.fsencode(new), attempt=f"pin the link of {name!r} in {folder}")
                 # Otherwise, libbpf would switch off a kprobe when it destroys the link, even if the link is pinned.
-                library().bpf_link__disconnect(link)
-                self._undo.callback(os.close, fd)
+                if name not in self._disconnected:
+                    library().bpf_link__disconnect(link)
+                    self._undo.callback(os.close, fd)
+                    self._disconnected.add(name)
                 os.rename(new, f"{folder}/{name}")
         except BpfError:
             raise

@@ -7,12 +7,14 @@ import io
 import os
 import threading
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import NoReturn
 
 import pytest
 
 from qrm.bpf import BpfError, HashMap, InitRegistry, MapConfig, MapInitializer, MapStatus, initializer, register_init
+from qrm.bpf.evaluator import attach_policy
 from qrm.bpf.links import links_folder, pinned_links, unpin_links
 from qrm.bpf.objects import BpfObject
 from tests.qrm.bpf.foreign_maps import pin_narrow_map
@@ -228,6 +230,28 @@ def test_the_program_outlives_its_agent_is_replaced_without_a_gap_and_ends_with_
         unpin_links(links_folder(config.path))
         eventually(lambda: not policy_runs_on(pinned), "the kernel has released both programs")
     assert os.listdir(os.path.dirname(config.path)).count("priorities_links") == 0
+
+
+def test_the_program_of_a_predecessor_keeps_deciding_until_an_attempt_to_replace_it_succeeds(
+    make: Make, config: MapConfig, policy: Path
+) -> None:
+    attempts = [partial(attach_policy, policy), no_hook, partial(attach_policy, policy)]
+    old, new = (make(attach=lambda *arguments: attempts.pop(0)(*arguments)) for _ in range(2))
+    old.attempt()
+    old.close()
+    for problem in ("there is no hook", ""):
+        new.attempt()
+        assert (new.status.evaluator, pinned_links(links_folder(config.path))) == (problem, ["policy"])
+
+
+def test_a_pin_of_a_link_that_someone_has_removed_comes_back(make: Make, config: MapConfig, policy: Path) -> None:
+    agent = make(attach=partial(attach_policy, policy))
+    agent.attempt()
+    unpin_links(links_folder(config.path))
+    agent.attempt()
+    agent.close()
+    with HashMap.open_pinned(config.path) as pinned:
+        assert (pinned_links(links_folder(config.path)), policy_runs_on(pinned)) == (["policy"], True)
 
 
 def test_an_object_file_follows_a_pin_that_was_replaced(
