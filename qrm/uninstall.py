@@ -27,5 +27,6 @@ def has_successor(client: Client, daemon_set: ObjectKey) -> bool:
         return True
     # An agent without the option has no access to the BPF file system, so it could never remove the pins.
     containers = found["spec"]["template"]["spec"]["containers"]
-    has_option = any(word.startswith(OPTION) for container in containers for word in container.get("args") or ())
+    words = (word for container in containers for key in ("command", "args") for word in container.get(key) or ())
+    has_option = any(OPTION in word for word in words)
     return has_option and not found.deletion_timestamp

@@ -9,9 +9,9 @@ from qrm.uninstall import has_successor
 KEY = ObjectKey("default", "agent")
 
 
-def client_with(*arguments):
+def client_with(*arguments, field="args"):
     labels = {"app": "agent"}
-    pod = {"containers": [{"name": "agent", "image": "pysedna", "args": [*arguments]}]}
+    pod = {"containers": [{"name": "agent", "image": "pysedna", field: [*arguments]}]}
     spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
     metadata = {"namespace": KEY.namespace, "name": KEY.name}
     return FakeClient({"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": metadata, "spec": spec})
@@ -19,6 +19,7 @@ def client_with(*arguments):
 
 def test_an_upgrade_has_a_successor_unless_it_stops_using_the_map():
     assert has_successor(client_with("--http=:8080", f"--daemonset={KEY}"), KEY)
+    assert has_successor(client_with("sh", "-c", f"exec pysedna qrm --daemonset {KEY}", field="command"), KEY)
     assert not has_successor(client_with("--http=:8080"), KEY)
 
 
