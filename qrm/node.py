@@ -18,8 +18,7 @@ from qrm.cgroups import Hierarchies, hierarchies
 from qrm.enhancement import HandlerRegistry, Phase
 from qrm.errors import BpfError
 from qrm.oom.cgroup_ids import CgroupIds
-from qrm.oom.running import ContainerTracker
-from qrm.oom.score_adj import ScoreAdjuster
+from qrm.oom.score_adj import ScoreAdjuster, ScoreRestorer
 from qrm.oom.starts import StartWatcher
 from qrm.oom.syncer import Syncer
 from qrm.pod_sources import PodSource
@@ -98,7 +97,7 @@ class Node:
             missing = capabilities.pins if capabilities.evaluator else capabilities.evaluator
             self._details[MAP] = lambda: f"not used: {missing.detail}"
         if tracker is None:
-            backends["containers"] = tracker = ContainerTracker(roots.memory)
+            backends["containers"] = tracker = ScoreRestorer(roots.memory)
         self._observer = self._observe()
         self._starts = self._watch_starts(roots.memory)
         self.agent = Agent(pods, backends, tracker, Reports(record), kills=self._observer, starts=self._starts)

@@ -11,6 +11,7 @@ import logging
 import os
 import threading
 from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 
 from qrm.cgroups import CgroupFinder, check_found, processes
 from qrm.errors import QrmError
@@ -25,6 +26,7 @@ from qrm.oom.order import (
 )
 from qrm.oom.running import (
     NATIVE,
+    ContainerTracker,
     is_init,
     is_killed,
     native_values,
@@ -298,6 +300,24 @@ class ScoreAdjuster:
             scores = score_adjs(scores if partly else processes(path))
         if not _rewrite(path, {}, natives, scores, pin=False, partly=partly):
             self.rejected.add(container.name)
+
+
+class ScoreRestorer(ContainerTracker):
+    """Tracks the containers, and once undoes the changes that a killed `ScoreAdjuster` has left in them."""
+
+    _is_done = False
+
+    def sync(self, pods: Collection[Pod]) -> None:
+        """See `ContainerTracker.sync`."""
+        super().sync(pods)
+        if pods and not self._is_done:
+            self._is_done = True
+            for container in self.containers:
+                path = self._finder.root + container.cgroup
+                with suppress(FileNotFoundError):  # the container has just ended
+                    if stored := stored_natives(path):
+                        natives = native_values(stored, container.processes)
+                        _rewrite(path, {}, natives, container.processes, pin=False, partly=False)
 
 
 def _rewrite(

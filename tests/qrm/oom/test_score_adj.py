@@ -20,7 +20,7 @@ from qrm.demo.sandbox import MIB, Sandbox, annotations_for
 from qrm.oom import running, score_adj
 from qrm.oom.order import EXEMPT, Container
 from qrm.oom.running import ContainerTracker, stored_natives
-from qrm.oom.score_adj import ScoreAdjuster, _set_score_adj
+from qrm.oom.score_adj import ScoreAdjuster, ScoreRestorer, _set_score_adj
 from qrm.pods import Pod
 from qrm.qos import IGNORED
 
@@ -629,6 +629,15 @@ def test_an_empty_list_of_pods_does_not_hide_the_victims_of_kills(node: Node) ->
     tracker.sync([node.pod("low", -50, 0)])
     tracker.sync([])
     assert [container.name for container in tracker.containers] == ["default/low"]
+
+
+def test_an_agent_with_another_backend_undoes_what_a_killed_agent_has_left(privileged: Node) -> None:
+    node = privileged
+    pods = [node.pod("low", -50, 0), node.pod("high", 150, 500)]
+    ScoreAdjuster(node.root).sync(pods)  # and is killed
+    assert node.values(*pods) == [3, -997]
+    ScoreRestorer(node.root).sync(pods)
+    assert node.values(*pods) == [0, 500]
 
 
 def test_a_node_without_visible_cgroups_is_an_error_and_changes_nothing(node: Node, tmp_path: Path) -> None:
