@@ -125,10 +125,11 @@ def processes(cgroup: str) -> list[int]:
 def process_cgroup(container: str) -> str:
     """Return the cgroup in which the runtime has started the processes of a container, given the container's cgroup.
 
-    With the systemd driver on cgroup v2, crun puts the processes and their memory settings into a child cgroup.
+    With the systemd driver on cgroup v2, crun puts the processes and their memory settings into a child cgroup, whose
+    name can be configured.
     """
-    inner = f"{container}/container"
-    return inner if children(container) == [inner] else container
+    below = children(container)
+    return below[0] if len(below) == 1 and len(processes(below[0])) == len(processes(container)) else container
 
 
 def is_oom_group(cgroup: str) -> bool:

@@ -122,7 +122,7 @@ def test_a_kill_outside_all_pods_creates_no_event(reports: Reports, events: list
     assert events == []
 
 
-@pytest.mark.parametrize("inner", ["", "container"], ids=["runc", "crun"])
+@pytest.mark.parametrize("inner", ["", "container", "other"], ids=["runc", "crun", "crun with a subgroup"])
 def test_the_kill_of_a_whole_container_gives_one_event_with_either_runtime(tmp_path: Path, inner: str) -> None:
     scope = tmp_path / f"crio-{'a' * 64}.scope"
     (scope / inner).mkdir(parents=True)
