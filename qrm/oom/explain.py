@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
 from typing import Any
 
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.memory_requests import container_requests
 from qrm.oom.automatic import effective_priority
-from qrm.oom.order import EXEMPT, Container, kubelet_score_adj, points
+from qrm.oom.order import EXEMPT, Container, adjustments, kubelet_score_adj, points
 from qrm.pods import Pod
 from qrm.qos import LAST
 
@@ -25,13 +24,24 @@ def explain(containers: Iterable[Container], total: int) -> str:
 
     everyone = sorted(containers, key=native_points, reverse=True)
     effective = effective_priority(everyone)
-    everyone = [replace(each, priority=effective(each.priority)) for each in everyone]
-    order = sorted((each for each in everyone if each.priority_applies), key=lambda each: each.priority)
+    ranked = [each for each in everyone if each.priority_applies]
+    highest = max((effective(each.priority) for each in ranked), default=LAST)
+    last_values = adjustments(each for each in ranked if effective(each.priority) == highest)
+    order = sorted(
+        ranked,
+        key=lambda each: (effective(each.priority), -points(each.used, last_values.get(each, each.highest), total)),
+    )
     if order:
-        rows = [(each.name, each.priority, each.used, _reason(order, place)) for place, each in enumerate(order)]
+        priorities = [effective(each.priority) for each in order]
+        rows = [
+            (each.name, priorities[place], each.used, _reason(priorities, place)) for place, each in enumerate(order)
+        ]
         lines = ["While `pysedna qrm` runs here, Linux kills in this order when memory runs out:", "", *table(rows)]
     else:
         lines = ["No running pod has a priority: the kernel decides alone."]
+    if lowered := [each for each in order if effective(each.priority) < each.priority]:
+        lines += ["", "Lowered, so that a Guaranteed pod keeps its protection:"]
+        lines += [f"  {each.name}: from {each.priority} to {effective(each.priority)}" for each in lowered]
     if apart := [container for container in everyone if not container.priority_applies]:
         lines += ["", "Not in this order:"]
         for container in apart:
@@ -43,10 +53,10 @@ def explain(containers: Iterable[Container], total: int) -> str:
     return "\n".join(lines)
 
 
-def _reason(order: Sequence[Container], place: int) -> str:
-    if place and order[place - 1].priority == order[place].priority:
+def _reason(priorities: Sequence[int], place: int) -> str:
+    if place and priorities[place - 1] == priorities[place]:
         return "same priority: the kernel's own order"
-    if order[place].priority == LAST:
+    if priorities[place] == LAST:
         return "only when no other pod is left"
     return "higher priority" if place else "lowest priority"
 

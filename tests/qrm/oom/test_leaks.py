@@ -161,3 +161,9 @@ def test_reports_use_the_priority_that_a_critical_pod_has_on_the_node() -> None:
 def test_a_guaranteed_pod_that_has_raised_its_own_value_is_not_raised_further(own_value: int) -> None:
     database = replace(DATABASE, native=own_value, in_guaranteed_pod=True)
     assert adjustments([DNS, WEB, database]) == {}
+
+
+def test_the_explanation_has_the_order_of_the_agent_and_says_why_a_priority_was_lowered() -> None:
+    lines = explain([DNS, WEB, DATABASE], TOTAL).splitlines()
+    assert [line.split()[1] for line in lines[2:5]] == ["web", "dns", "database"]
+    assert lines[6:8] == ["Lowered, so that a Guaranteed pod keeps its protection:", "  dns: from 300 to 0"]
