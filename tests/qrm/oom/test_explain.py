@@ -11,12 +11,12 @@ from qrm.oom.order import EXEMPT, Container
 from qrm.qos import IGNORED, LAST
 
 MIB = 1 << 20
-WEB = Container("shop/web", 150, 500, 2400 * MIB, "u1", "/kubepods/pod1/web", 11, {101: 0, 102: 0})
-CACHE = Container("web/cache", 0, 500, 1200 * MIB, "u2", "/kubepods/pod2/cache", 12, {201: 0})
-SEARCH = Container("web/search", 0, 500, 800 * MIB, "u3", "/kubepods/pod3/search", 13, {301: 0})
-REPORT = Container("batch/report", -50, 500, 420 * MIB, "u4", "/kubepods/pod4/report", 14, {401: 0})
-DATABASE = Container("shop/database", LAST, -997, 900 * MIB, "u5", "/kubepods/pod5/database", 15, {501: 0})
-PROXY = Container("kube-system/proxy", IGNORED, -997, 30 * MIB, "u6", "/kubepods/pod6/proxy", 16, {601: 0})
+WEB = Container("shop/web", 150, 500, 2400 * MIB, "u1", "/kubepods/pod1/web", 11, processes={101: 0, 102: 0})
+CACHE = Container("web/cache", 0, 500, 1200 * MIB, "u2", "/kubepods/pod2/cache", 12, processes={201: 0})
+SEARCH = Container("web/search", 0, 500, 800 * MIB, "u3", "/kubepods/pod3/search", 13, processes={301: 0})
+REPORT = Container("batch/report", -50, 500, 420 * MIB, "u4", "/kubepods/pod4/report", 14, processes={401: 0})
+DATABASE = Container("shop/database", LAST, -997, 900 * MIB, "u5", "/kubepods/pod5/database", 15, processes={501: 0})
+PROXY = Container("kube-system/proxy", IGNORED, -997, 30 * MIB, "u6", "/kubepods/pod6/proxy", 16, processes={601: 0})
 EVERYONE = (WEB, CACHE, SEARCH, REPORT, DATABASE, PROXY)
 
 
