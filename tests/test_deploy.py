@@ -165,6 +165,19 @@ def test_the_agent_and_the_webhook_get_the_same_ceilings_and_only_the_map_needs_
     assert f"--oom-priority-pinned-bpf-map-path={mount}/oom_priority" in containers["agent"]["args"]
 
 
+def test_with_the_map_the_agent_may_read_its_own_daemon_set(tmp_path: Path) -> None:
+    """Kustomize appends a hash to each entry of `resourceNames` that is also the name of a generated ConfigMap."""
+    shutil.copytree(DEPLOY / "qrm", tmp_path, dirs_exist_ok=True)
+    kustomization = tmp_path / "kustomization.yaml"
+    kustomization.write_text(kustomization.read_text().replace("  # - map ", "  - map "))
+    objects = {obj["kind"]: obj for obj in render(tmp_path)}
+    name = objects["DaemonSet"]["metadata"]["name"]
+    assert [rule["resourceNames"] for rule in objects["Role"]["rules"]] == [[name]]
+    assert (
+        f"--daemonset=kube-system/{name}" in objects["DaemonSet"]["spec"]["template"]["spec"]["containers"][0]["args"]
+    )
+
+
 def test_the_network_policy_and_the_monitor_select_the_manager_and_its_port() -> None:
     rendered = [*render(DEPLOY), *render(DEPLOY / "monitoring")]
     objects = {obj["kind"]: obj for obj in rendered if obj["metadata"]["name"] == "pysedna-manager"}

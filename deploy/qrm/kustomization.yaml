@@ -9,7 +9,7 @@ components:
   # - map # use a BPF map where the kernel has the hook for it
   # - hook-module # with map, if a kernel module provides the hook; grants CAP_SYS_ADMIN
 configMapGenerator:
-  - name: pysedna-qrm
+  - name: pysedna-qrm-ceilings
     namespace: kube-system
     literals:
       # The highest priority in each namespace, for the agent and the webhook. Add entries such as shop=199.

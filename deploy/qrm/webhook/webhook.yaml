@@ -36,7 +36,7 @@ spec:
             - name: QRM_CEILINGS
               valueFrom:
                 configMapKeyRef:
-                  name: pysedna-qrm
+                  name: pysedna-qrm-ceilings
                   key: ceilings
                   optional: true
           ports:
