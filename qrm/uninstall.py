@@ -20,8 +20,10 @@ def has_successor(client: Client, daemon_set: ObjectKey) -> bool:
     """
     try:
         found = client.resource("apps/v1", "DaemonSet").get(daemon_set, timeout=_TIMEOUT)
-    except (NotFoundError, UnauthorizedError, ForbiddenError):
-        return False  # an uninstallation also deletes the agent's service account and its permissions
+    except (NotFoundError, UnauthorizedError, ForbiddenError) as error:
+        # An uninstallation also deletes the agent's service account and its permissions.
+        _log.info("assuming that the agent is being uninstalled: %s", error)
+        return False
     except InformersError as error:
         _log.warning("cannot find out whether the DaemonSet %s still exists: %s", daemon_set, error)
         return True
