@@ -8,13 +8,14 @@ contains the priorities of the pods, and runs until its standard input is closed
 
 from __future__ import annotations
 
-import contextlib
+import errno
 import select
 import sys
 import time
+from typing import NoReturn
 
 from qrm.agent import Agent, Backend
-from qrm.bpf import MapConfig, MapInitializer
+from qrm.bpf import BpfError, MapConfig, MapInitializer
 from qrm.ceilings import Ceilings
 from qrm.oom.cgroup_ids import CgroupIds
 from qrm.oom.running import ContainerTracker
@@ -26,10 +27,14 @@ from qrm.reports import Reports
 _TIMEOUT = 30.0
 
 
+def _attach_nothing(*_: object) -> NoReturn:
+    raise BpfError(errno.EOPNOTSUPP, "the demo attaches no BPF program")
+
+
 def main() -> None:
     """Run the agent. If the agent cannot write the priorities, exit with an error message."""
     pods_file, pin, cgroup = sys.argv[1:]
-    maps = MapInitializer(MapConfig(path=pin, name="qrm_demo"), attach=lambda *_: contextlib.ExitStack())
+    maps = MapInitializer(MapConfig(path=pin, name="qrm_demo"), attach=_attach_nothing)
     maps.attempt()
     if maps.status.problem:
         sys.exit(maps.status.problem)
