@@ -44,7 +44,7 @@ def kubectl(plane: ControlPlane, home: Path, *arguments: str) -> str:
 def deployed(control_plane: ControlPlane, tmp_path: Path) -> Iterator[ControlPlane]:
     """The control plane with the files applied."""
     said = kubectl(control_plane, tmp_path, "apply")
-    assert [line.split()[1] for line in said.splitlines()] == ["created"] * 13
+    assert [line.split()[1] for line in said.splitlines()] == ["created"] * 15
     yield control_plane
     kubectl(control_plane, tmp_path, "delete", "--wait=false")
 
