@@ -27,7 +27,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from qrm.oom.automatic import effective_priority
-from qrm.qos import IGNORED, LAST
+from qrm.qos import IGNORED, LAST, AutomaticPriority
 
 EXEMPT = -1000
 """The `oom_score_adj` of processes that the kernel never kills."""
@@ -148,6 +148,9 @@ def adjustments(
     ordered = [container for container in containers if container.priority_applies]
     victims = next_victims(ordered)
     lowest = min((container.priority for container in ordered), default=IGNORED)
+    if any(container.guaranteed for container in ordered):
+        # Lowering pods in advance brings them close to the Guaranteed pod, so only an annotation may cause that.
+        starting = [each for each in starting if not isinstance(each, AutomaticPriority)]
     if not victims and not any(IGNORED < each < lowest for each in starting):
         # A critical pod that has to yield to a Guaranteed pod keeps as much protection as is safe; see `automatic`.
         if any(each.guaranteed and each.highest > GUARANTEED for each in ordered):

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from qrm.ceilings import MIRROR_KEY, Ceilings
@@ -167,3 +167,13 @@ def test_the_explanation_has_the_order_of_the_agent_and_says_why_a_priority_was_
     lines = explain([DNS, WEB, DATABASE], TOTAL).splitlines()
     assert [line.split()[1] for line in lines[2:5]] == ["web", "dns", "database"]
     assert lines[6:8] == ["Lowered, so that a Guaranteed pod keeps its protection:", "  dns: from 300 to 0"]
+
+
+@given(UNANNOTATED, st.sampled_from([-50, 0]))
+@example([container("etcd", "Guaranteed", 160, STATIC), container("api", "Burstable", 600, STATIC), DNS], 0)
+def test_without_annotations_a_pending_pod_changes_nothing_beside_a_guaranteed_pod(
+    node: list[Container], ceiling: int
+) -> None:
+    node = [*node, container("scheduler", "Guaranteed", 10, STATIC)]
+    pending = pod("pending", "Burstable", ceiling=ceiling).priority
+    assert adjustments(node, starting=[pending]) == adjustments(node)
