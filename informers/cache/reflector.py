@@ -187,7 +187,7 @@ class Reflector:
             source.interrupt()
 
     def _resume_watch(self) -> None:
-        """Close the watch because its connection is in doubt, so that the request thread opens a new watch."""
+        """Close the watch after another request has timed out, so that the request thread opens a new watch."""
         with self._condition:
             stream = self._stream
             if stream is None or self._replaying or not self._core.may_interrupt:

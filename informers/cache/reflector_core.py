@@ -198,7 +198,7 @@ class ReflectorCore:
         return self._last_activity if self.phase is Phase.WATCHING else self._current_at
 
     def is_stale(self, now: float) -> bool:
-        """Return whether the server has not confirmed the reflector's objects for longer than one watch lasts."""
+        """Return whether the cache was last known to be up to date at least `watch_timeout` seconds ago."""
         return self.current_at is not None and now - self.current_at >= self._config.watch_timeout
 
     # ---- requests

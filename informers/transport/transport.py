@@ -221,7 +221,7 @@ class Transport:
     def failure(self, raised: Exception, exchange: Exchange, call: Call) -> InformersError:
         """Translate `raised`, the exception that ended a request, into the error to raise to the caller.
 
-        If the request has timed out, this method also puts the other connections in doubt.
+        If the request has timed out, this method also replaces the client's other connections.
         """
         if self._closed:
             return ClientClosed(f"the client of {self.server} was closed during {call.method} {call.path}")

@@ -57,9 +57,9 @@ class BpfObject:
             raise
 
     def pin_links(self, folder: str) -> None:
-        """Keep the attached programs attached after `close`, in place of the programs that are pinned in `folder`.
+        """Pin the links of the programs in `folder`, so that the programs stay attached after `close`.
 
-        The earlier programs are unpinned only now, so there is no moment at which no program is attached.
+        Any earlier pins in `folder` are removed afterwards, so some program is attached at every moment.
 
         :raises BpfError: the kernel cannot pin a link, or `folder` is not in a writable BPF file system
         """

@@ -130,9 +130,11 @@ def adjustments(
     """Return the `oom_score_adj` that each container needs so that the kernel follows the priorities.
 
     A container that is not in the result keeps its original value, `Container.native`. A container is left out if its
-    `priority_applies` is false, or if all containers have the same priority. A critical pod that has the same priority
-    as the others only because a Guaranteed pod runs gets the value 0. That is below every Burstable pod, but still far
-    above the Guaranteed pod, unless a process of a Guaranteed pod has raised its own value.
+    `priority_applies` is false, or if all containers have the same priority.
+
+    There is one exception. If `qrm.oom.automatic` has lowered the priority of a critical pod, that pod gets the value
+    0, which is below every Burstable pod and far above a Guaranteed pod. The exception does not apply if a process of a
+    Guaranteed pod has raised its own value, because the kernel could then kill that process before the critical pod.
 
     The `oom_score_adj` values are shifted in groups. The containers with the lowest priority form one group, and the
     containers of each remaining pod form another. All values in a group are shifted by the same amount, so within a
@@ -152,7 +154,6 @@ def adjustments(
         # Lowering pods in advance brings them close to the Guaranteed pod, so only an annotation may cause that.
         starting = [each for each in starting if not isinstance(each, AutomaticPriority)]
     if not victims and not any(IGNORED < each < lowest for each in starting):
-        # A critical pod that has to yield to a Guaranteed pod keeps as much protection as is safe; see `automatic`.
         if any(each.guaranteed and each.highest > GUARANTEED for each in ordered):
             return {}
         effective = effective_priority(ordered)
