@@ -118,6 +118,10 @@ def test_a_deleted_deployment_is_recreated(running: Scene, name: str) -> None:
 
 
 def test_a_new_edge_worker_waits_until_the_pod_of_a_deleted_deployment_has_stopped(running: Scene) -> None:
+    (pod,) = (pod["metadata"] for pod in running.cluster.all(world.POD) if EDGE in pod["metadata"]["name"])
+    # In a real cluster, a ReplicaSet owns the pod. With the uid of the Deployment, the pod is still collected.
+    owner = {**pod["ownerReferences"][0], "kind": "ReplicaSet"}
+    running.cluster.patch(world.POD, pod["name"], {"metadata": {"ownerReferences": [owner]}})
     for name in (CLOUD, EDGE):
         running.cluster.delete(world.DEPLOYMENT, name)
     running.work()
@@ -230,7 +234,8 @@ def test_an_edited_model_rolls_out_the_worker_that_serves_it(running: Scene) -> 
 
 def test_the_old_worker_stops_first_if_its_node_has_no_room_for_two(running: Scene) -> None:
     rejected = {"status": {"phase": "Failed", "reason": "OutOfmemory"}}
-    running.cluster.patch(world.POD, f"{CLOUD}-1", rejected, subresource="status")
+    (pod,) = (pod["metadata"]["name"] for pod in running.cluster.all(world.POD) if CLOUD in pod["metadata"]["name"])
+    running.cluster.patch(world.POD, pod, rejected, subresource="status")
     running.settle()
     assert running.deployments()[CLOUD]["spec"]["strategy"] == {"type": "Recreate"}
 
@@ -370,6 +375,7 @@ def test_a_rejected_child_is_reported_and_written_within_a_minute_after_the_poli
 
 def test_limits_on_a_cluster_without_autoscaling_are_reported(scene: Scene) -> None:
     scene.manager.unserved.add(world.AUTOSCALER)
+    scene.manager.restart()
     cloud = make.inference_manifest()["spec"]["cloudWorker"]
     scene.service(cloudWorker={**cloud, "hpa": {"maxReplicas": 3}})
     scene.pass_time(1)

@@ -400,7 +400,8 @@ class RunningMachine(Machine):
         metadata = {"name": name + suffix, "namespace": "ns", "annotations": FOREIGN}
         labels = {"of": "others"}
         template = {"metadata": {"labels": labels}, "spec": copy.deepcopy(make.template()["spec"])}
-        spec = {"selector": {"matchLabels": labels}, "template": template}
+        # Without pods, the Deployment controller has no reason to change the status again.
+        spec = {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}
         manifest = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec}
         if self.cluster.find(world.DEPLOYMENT, name + suffix) is None:
             self.cluster.create(manifest)

@@ -76,7 +76,7 @@ class Upstream:
         template = {"metadata": {"labels": metadata["labels"]}, "spec": self._pod_spec(worker, environment)}
         spec = {"selector": {"matchLabels": metadata["labels"]}, "template": template}
         self.cluster.create({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec})
-        self.cluster.run_deployments()
+        world.settle(self.cluster)
 
     def _metadata(self, name: str, type: str) -> dict[str, Any]:
         values = {"name": "a", "uid": self.job.uid, "worker-type": type}
@@ -168,7 +168,7 @@ def test_no_new_worker_starts_until_all_adopted_workers_of_an_outdated_job_are_g
 
 @pytest.mark.parametrize(
     ("kind", "old", "new"),
-    [(FEDERATED, "a-train-wwwww", "a-train-1"), (SEARCH, "a-trackingworker-xxxxx", "a-trackingworker-1-1")],
+    [(FEDERATED, "a-train-wwwww", "a-train-1"), (SEARCH, "a-trackingworker-xxxxx", "a-trackingworker-1-")],
 )
 def test_only_the_deleted_worker_is_recreated_and_only_after_it_has_stopped(switch: Switch, old: str, new: str) -> None:
     switch.settle()
@@ -176,7 +176,9 @@ def test_only_the_deleted_worker_is_recreated_and_only_after_it_has_stopped(swit
     switch.settle(kubelets=False)
     assert switch.pods() == switch.before
     switch.settle()
-    assert switch.pods().keys() ^ switch.before.keys() == {old, new}
+    (added,) = switch.pods().keys() - switch.before.keys()
+    assert added.startswith(new)
+    assert switch.before.keys() - switch.pods().keys() == {old}
 
 
 @pytest.mark.parametrize("kind", [SEARCH])
