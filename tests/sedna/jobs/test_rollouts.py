@@ -44,6 +44,7 @@ class Scene:
     def work(self) -> None:
         for _ in range(6):
             self.cluster.run_deployments()
+            self.cluster.run_kubelets(only=lambda name: "-deployment-" in name and "-download-" not in name)
             for name, pod in self.pods().items():
                 if "deletionTimestamp" in pod["metadata"]:
                     self.cluster.stop_pod(name)

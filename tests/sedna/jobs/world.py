@@ -1,8 +1,10 @@
 """A cluster and its managers without threads, time or HTTP: every step is taken by the test.
 
-`Cluster` is a `FakeClient` plus what the rest of a cluster does when it is told to (kubelets, garbage
-collection, the Deployment controller). `HandManager` runs the production wiring over caches that move by hand: events
-are delivered when the test says so, watches can be lost, and managers take turns between any two API calls.
+`Cluster` is a `FakeClient` with the garbage collector, the Deployment controller and the kubelet of the embedded
+cluster, each of which runs when the test says so. As in the embedded cluster, a Deployment owns its pods directly.
+
+`HandManager` runs the production controllers over the production informers. Events are delivered when the test says so,
+watches can be lost, and managers take turns between any two API calls.
 """
 
 from __future__ import annotations
@@ -10,37 +12,45 @@ from __future__ import annotations
 import json
 import math
 import threading
+from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
+from functools import partial
 from types import SimpleNamespace
 from typing import Any, cast
 from unittest import mock
 
-from informers import Client, Event, EventType, Indexer, Lister, Object, ObjectKey
-from informers.cache.event import Reason
-from informers.cache.failure import FailureKind
-from informers.errors import ExpiredError, InformersError
+from informers import Client, Object, ObjectKey, ResourceInfo, SharedInformerFactory
+from informers.errors import InformersError, KindNotFoundError
+from informers.objects import rfc3339
 from informers.rest.request import Request
 from pysedna.controller import Cancelled, Manager
 from pysedna.controller.driver import Driver
-from pysedna.sedna.api import KINDS, crds
+from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import JobOptions
 from pysedna.testing import FakeClient
+from pysedna.testing.apiserver import workloads
+from pysedna.testing.apiserver.garbage.collector import GarbageCollector
+from pysedna.testing.apiserver.garbage.object_graph import ObjectGraph
+from pysedna.testing.apiserver.store import Event
+from pysedna.testing.cluster.nodes.node_options import NodeOptions
+from pysedna.testing.cluster.nodes.pod_lifecycle import sync_pod
+from pysedna.testing.cluster.nodes.simulated_nodes import HOST_IP
+from pysedna.testing.convergence import process
+from pysedna.testing.convergence.world import SimulatedClock
 from pysedna.testing.fake.client import backend_of
 from tests.support.waiting import TIMEOUT
-from workqueue import MonotonicClock
 from workqueue.testing import FakeClock
 
 SEDNA = "sedna.io/v1alpha1"
 FL, JI = (SEDNA, "FederatedLearningJob"), (SEDNA, "JointInferenceService")
-JOBS = [(SEDNA, kind) for kind in KINDS if kind.endswith(("Job", "Service"))]
 MODEL, DATASET, SECRET = (SEDNA, "Model"), (SEDNA, "Dataset"), ("v1", "Secret")
 POD, SERVICE, DEPLOYMENT = ("v1", "Pod"), ("v1", "Service"), ("apps/v1", "Deployment")
-NAMESPACE, FOREGROUND = "ns", "foregroundDeletion"
+NAMESPACE = "ns"
 POD_SPEC = {"containers": [{"name": "main", "image": "busybox:1"}]}
 AUTOSCALER = ("autoscaling/v2", "HorizontalPodAutoscaler")
-CHILDREN = (DEPLOYMENT, SERVICE, POD, AUTOSCALER)
+AT_ONCE = NodeOptions(start_seconds=0, stop_seconds=0)
 
 
 def accept_any_spec(definition: dict[str, Any]) -> dict[str, Any]:
@@ -67,28 +77,21 @@ def rolled_out(generation: int = 1) -> dict[str, Any]:
     return {"observedGeneration": generation, **counts, "conditions": conditions}
 
 
-class ImpatientClock(MonotonicClock):
-    """Every wait is over at once, so a watch ends when it has given what there is."""
-
-    def __init__(self) -> None:
-        self._now = 0.0
-
-    def now(self) -> float:  # type: ignore[override]
-        return self._now
-
-    def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
-        self._now += timeout or 0.0
-        return False
-
-
 class Cluster:
     """The server (`api`), and the rest of the cluster, one deliberate step at a time."""
 
     def __init__(self, *kinds: Kind) -> None:
-        self.jobs = [*JOBS, *kinds]
-        self._revisions: dict[str, tuple[Any, int]] = {}  # template and its first generation, by Deployment
-        self.time = 1.0e9  # Unix time of the API server
-        self.api = FakeClient(kinds=[*DEFINITIONS, *kinds], now=lambda: self.time, clock=ImpatientClock())
+        self.time = 1.0e9  # Unix time of the API server and the kubelets
+        self.offline: set[str] = set()  # the nodes whose pods `run_kubelets` neither starts nor stops
+        self.api = FakeClient(kinds=[*DEFINITIONS, *kinds], now=lambda: self.time)
+        self.server = backend_of(self.api)
+        self.versions: defaultdict[str, list[int]] = defaultdict(list)  # the resource version of each change, by kind
+        graph = ObjectGraph(self.server.registry)
+        self._collector = GarbageCollector(self.api, graph, FakeClock())
+        self.server.listeners += [graph.on_commit, self._on_commit]
+
+    def _on_commit(self, event: Event) -> None:
+        self.versions[event.stored.object["kind"]].append(event.version)
 
     def all(self, kind: Kind) -> list[dict[str, Any]]:
         return [obj.to_dict() for obj in self.api.stored(*kind)]
@@ -121,95 +124,49 @@ class Cluster:
         self.delete(POD, pod, grace=0)
 
     def collect(self) -> bool:
-        """Garbage collection: children whose owners are gone go, foreground deletions end. True if anything was
-        done."""
-        found = {kind: [obj["metadata"] for obj in self.all(kind)] for kind in (*self.jobs, *CHILDREN)}
-        everything = [metadata for listed in found.values() for metadata in listed]
-        uids = {metadata["uid"] for metadata in everything}
-        ending = {metadata["uid"] for metadata in everything if FOREGROUND in (metadata.get("finalizers") or [])}
-        owned = {reference["uid"] for metadata in everything for reference in metadata.get("ownerReferences") or []}
-        done = False
-        for kind in CHILDREN:
-            for metadata in found[kind]:
-                owners = {reference["uid"] for reference in metadata.get("ownerReferences") or []}
-                if owners and (not owners & uids or owners & ending) and "deletionTimestamp" not in metadata:
-                    self.delete(kind, metadata["name"])
-                    done = True
-        for kind in (*self.jobs, DEPLOYMENT):
-            for metadata in found[kind]:
-                if metadata["uid"] in ending - owned:
-                    rest = [name for name in metadata["finalizers"] if name != FOREGROUND]
-                    self.patch(kind, metadata["name"], {"metadata": {"finalizers": rest or None}})
-                    done = True
-        return done
-
-    def _dependents(self, uid: str) -> list[str]:
-        return [
-            child["metadata"]["name"]
-            for kind in CHILDREN
-            for child in self.all(kind)
-            if any(r["uid"] == uid for r in child["metadata"].get("ownerReferences") or [])
-        ]
-
-    def run_kubelets(self) -> bool:
-        """Stop what is being deleted, start what waits."""
-        done = False
-        for pod in self.all(POD):
-            name = pod["metadata"]["name"]
-            if "deletionTimestamp" in pod["metadata"]:
-                self.stop_pod(name)
-            elif pod["status"]["phase"] == "Pending":
-                self.set_phase(name, "Running")
-            else:
-                continue
-            done = True
-        return done
+        """Run the garbage collector until it has nothing left to do. True if anything was changed."""
+        before = self.server.store.version
+        self._collector.step()
+        return self.server.store.version != before
 
     def run_deployments(self) -> bool:
-        """The Deployment controller: one pod a Deployment, of its current template, under a name that follows from
-        it."""
-        done = False
+        """Let the controller of each Deployment take one step. True if anything was changed."""
+        before, pods = self.server.store.version, self.all(POD)
         for deployment in self.all(DEPLOYMENT):
-            done = self._run_deployment(deployment) or done
-        return done
+            if "deletionTimestamp" not in deployment["metadata"]:
+                for move in workloads.step(deployment, pods, rfc3339(self.time), nodes=()):
+                    workloads.send(self.api, move)
+        return self.server.store.version != before
 
-    def _run_deployment(self, deployment: dict[str, Any]) -> bool:
-        metadata, template = deployment["metadata"], deployment["spec"]["template"]
-        if "deletionTimestamp" in metadata:
-            return False
-        if self._revisions.get(metadata["uid"], (None, 0))[0] != template:
-            self._revisions[metadata["uid"]] = template, metadata["generation"]
-        name = f"{metadata['name']}-{self._revisions[metadata['uid']][1]}"
-        old = [pod for pod in self._dependents(metadata["uid"]) if pod != name]
-        for pod in old:
-            self.delete(POD, pod, grace=0)
-        owner = {"kind": "ReplicaSet", "name": name, "uid": metadata["uid"], "controller": True}
-        if self.find(POD, name) is None:
-            pod_metadata = {
-                **template["metadata"],
-                "name": name,
-                "namespace": NAMESPACE,
-                "ownerReferences": [{**owner, "apiVersion": "apps/v1"}],
-            }
-            self.create({"apiVersion": "v1", "kind": "Pod", "metadata": pod_metadata, "spec": template["spec"]})
-            self.set_phase(name, "Running")
-            old.append(name)
-        status = rolled_out(metadata["generation"])
-        stored = deployment.get("status") or {}
-        if {**stored, "conditions": None} != {**status, "conditions": None}:  # the server adds times to them
-            self.patch(DEPLOYMENT, metadata["name"], {"status": status}, subresource="status")
-            old.append(name)
-        return bool(old)
+    def run_kubelets(self, only: Callable[[str], bool] = lambda pod: True) -> bool:
+        """Start the pending pods, and stop the pods that are being deleted. True if anything was changed.
+
+        The status of a running pod is left to the test. There is no scheduler, so a pod without a node starts too.
+
+        :param only: selects pods by their names
+        """
+        before = self.server.store.version
+        for pod in self.all(POD):
+            is_due = pod["status"]["phase"] == "Pending" or "deletionTimestamp" in pod["metadata"]
+            if is_due and only(pod["metadata"]["name"]) and pod["spec"].get("nodeName") not in self.offline:
+                self._sync(pod)
+        return self.server.store.version != before
+
+    def _sync(self, pod: dict[str, Any]) -> None:
+        result = sync_pod(pod, self.time, AT_ONCE, timestamps={}, pod_ip="10.244.0.2", host_ip=HOST_IP)
+        workloads.send(self.api, workloads.Move("report", pod, result.status))
+        if result.remove:
+            workloads.send(self.api, workloads.Move("remove", pod))
 
 
 class Connection:
-    """A manager's way to the server. `before(verb, kind, key)` runs ahead of each call; writes are kept in `writes`.
+    """A reconcile's way to the server. `before(verb, kind, key)` runs ahead of each call; writes are kept in `writes`.
 
     A list counts as "get". An apply counts as "create" if the object must not exist yet, and otherwise as "patch".
     """
 
     def __init__(self, cluster: Cluster, before: Callable[[str, Kind, ObjectKey], None]) -> None:
-        self._server, self._before = backend_of(cluster.api), before
+        self._server, self._before = cluster.server, before
         self.writes: list[tuple[str, str, str]] = []
         self.admit: Callable[[dict[str, Any]], object] = lambda manifest: None  # a mutating webhook for creations
 
@@ -228,103 +185,24 @@ class Connection:
         return self._server.call(request, timeout)
 
 
-class HandInformer:
-    """A cache that moves when it is told to. Fits what the wiring asks of a shared informer.
+class InformerConnection(process.Connection):
+    """The informers' way to the server. Their requests take no turns and get no faults."""
 
-    A reconcile does not wait until it shows the earlier writes, so that it gets to see caches of any age.
-    """
+    def __init__(self, cluster: Cluster, unserved: frozenset[Kind]) -> None:
+        super().__init__(cluster.server, partial(cluster.server.call, timeout=None))
+        self._unserved = unserved
 
-    namespaces, transform = (), None
-
-    def __init__(self, cluster: Cluster, kind: Kind, unserved: set[Kind], *, metadata_only: bool) -> None:
-        self._source = cluster.api.resource(kind).list_watch(metadata_only=metadata_only, managed_fields=True)
-        self._kind, self._unserved = kind, unserved
-        self.indexer = Indexer()
-        self.lister = Lister(self.indexer)
-        self.add_index = self.indexer.add_index
-        self.handlers: list[Callable[[Event], None]] = []
-        self._on_gap: list[Callable[[], None]] = []
-        self._version = ""
-        self.relist()
-
-    def is_current(self, *arguments: Any) -> bool:
-        return True
-
-    has_synced = has_listed_since = wait_for = wait_for_deletion = is_current
-
-    def status(self) -> Any:
-        failure = FailureKind.NOT_FOUND.value if self._kind in self._unserved else ""
-        return SimpleNamespace(sources=[SimpleNamespace(failure=failure)], unreadable=0)
-
-    def add_event_handler(self, *, on_event: Callable[[Event], None], on_gap: Callable[[], None]) -> Any:
-        self.handlers.append(on_event)
-        self._on_gap.append(on_gap)
-        for obj in self.indexer.list():
-            on_event(Event(EventType.ADD, None, obj, Reason.INITIAL))
-        return SimpleNamespace(remove=lambda: None)
-
-    def relist(self) -> None:
-        """A new list and watch: what happened in between shows as differences only."""
-        listing = self._source.list()
-        self._version = listing.resource_version
-        fresh = {obj.key: obj for obj in listing.items}
-        held = {key: self.indexer.get(key) for key in self.indexer.keys()}  # noqa: SIM118 - not a dict
-        self.indexer.replace(fresh.values())
-        for key in held.keys() | fresh.keys():
-            old, new = held.get(key), fresh.get(key)
-            if old is None or new is None or old != new:
-                self._tell(old, new, Reason.RELIST)
-        for on_gap in self._on_gap:
-            on_gap()
-
-    def pull(self, limit: int | None = None) -> bool:
-        """Deliver the next events of the watch. True if there were any."""
-        try:
-            with self._source.watch(resource_version=self._version, timeout_seconds=1, allow_bookmarks=False) as watch:
-                events = list(watch)
-        except ExpiredError:
-            self.relist()
-            return True
-        events = events if limit is None else events[:limit]
-        for event in events:
-            self._version = event.object.resource_version
-            if event.type == "DELETED":
-                self.indexer.delete(event.object)
-                self._tell(event.object, None, Reason.WATCH)
-            elif event.type != "BOOKMARK":
-                old = self.indexer.get(event.object.key)
-                self.indexer.add(event.object)
-                self._tell(old, event.object, Reason.WATCH)
-        return bool(events)
-
-    def _tell(self, old: Object | None, new: Object | None, reason: Reason) -> None:
-        type = EventType.DELETE if new is None else EventType.ADD if old is None else EventType.UPDATE
-        for handler in self.handlers:
-            handler(Event(type, old, new, reason))
-
-
-class Factory:
-    """Fits what the wiring asks of a factory of informers."""
-
-    def __init__(self, cluster: Cluster, unserved: set[Kind]) -> None:
-        self._cluster, self._unserved = cluster, unserved
-        self.all: dict[tuple[Kind, bool], HandInformer] = {}
-
-    def informer(self, kind: Kind, *, metadata_only: bool = False, **options: Any) -> HandInformer:
-        key = (kind, metadata_only)
-        if key not in self.all:
-            self.all[key] = HandInformer(self._cluster, kind, self._unserved, metadata_only=metadata_only)
-        return self.all[key]
-
-
-class Crash(BaseException):
-    """The manager's process is killed where it stands."""
+    def resolve(self, api_version: str, *, kind: str = "", **options: Any) -> ResourceInfo:
+        if (api_version, kind) in self._unserved:
+            raise KindNotFoundError(f"the server does not serve {kind} in {api_version}")
+        return self._server.resolve(api_version, kind=kind, **options)
 
 
 class HandManager:
     """A manager whose caches and reconciles are moved by hand.
 
     `queue` holds the time at which each key is due. Running a key that is not due yet moves the clock to that time.
+    As in production, a key is postponed while the caches do not show the writes of its last reconcile.
     """
 
     def __init__(
@@ -338,13 +216,16 @@ class HandManager:
         self.fail_next: InformersError | None = None
         self.fault: Callable[[str, Kind, ObjectKey], InformersError | None] = lambda verb, kind, key: None
         self.clock = FakeClock()
-        self.unserved: set[Kind] = set()
+        self.unserved: set[Kind] = set()  # the kinds that the informers do not find after the next `restart`
         self.restart()
 
     def restart(self) -> None:
         """A new process: nothing is remembered."""
         self.kill()
-        self.informers = Factory(self.cluster, self.unserved)
+        self._watches = InformerConnection(self.cluster, frozenset(self.unserved))
+        self.informers = SharedInformerFactory(
+            Client(cast(Any, self._watches), compress=False), clock=SimulatedClock(lambda seconds: None)
+        )
         self.queue: dict[tuple[str, ObjectKey], float] = {}
         client = Client(cast(Any, self.client), compress=False)
         with mock.patch.multiple(
@@ -360,6 +241,9 @@ class HandManager:
         self._workers = ExitStack()
         for controller in manager.controllers():
             self._reconcilers[controller.name] = self._workers.enter_context(Driver(controller).stepping())
+        self._kinds = {cache.informer: cache.kind for each in manager.controllers() for cache in each.caches}
+        for kind in dict.fromkeys(self._kinds[informer] for informer in self.informers.informers()):
+            self._deliver(kind, self.cluster.server.store.version)
 
     def _queue_of(self, name: str) -> Any:
         """Fits what a controller asks of its queue. A key that has failed is due at once."""
@@ -376,15 +260,31 @@ class HandManager:
     # Steps
 
     def pull(self, kind: Kind, limit: int | None = None) -> bool:
-        return sum(cache.pull(limit) for (found, _), cache in self.informers.all.items() if found == kind) > 0
+        """Let the caches of a kind see the next `limit` changes, by default all. True if there were any."""
+        if kind not in self._kinds.values():
+            return False
+        waiting = [version for version in self.cluster.versions[kind[1]] if version > self._watches.lag[kind[1]]]
+        if waiting:
+            is_limited = limit is not None and limit < len(waiting)
+            self._deliver(kind, waiting[:limit][-1] if is_limited else self.cluster.server.store.version)
+        return bool(waiting)
 
     def pull_all(self) -> bool:
-        return sum(cache.pull() for cache in self.informers.all.values()) > 0
+        return sum(self.pull(kind) for kind in dict.fromkeys(self._kinds.values())) > 0
 
     def relist(self, kind: Kind) -> None:
-        for (found, _), cache in self.informers.all.items():
-            if found == kind:
-                cache.relist()
+        """Let the watches of a kind expire. Their informers list again, and see only the result of missed changes."""
+        self._watches.expiries[kind[1]] += 1
+        self._deliver(kind, self.cluster.server.store.version)
+
+    def _deliver(self, kind: Kind, version: int) -> None:
+        """Run the informers of a kind and their handlers, with the events up to a resource version."""
+        self._watches.lag[kind[1]] = version
+        for informer in (informer for informer, of in self._kinds.items() if of == kind):
+            informer.step()
+            status = informer.status()  # an informer only logs the exceptions of handlers and index functions
+            assert not status.index_errors, status.last_index_error
+            assert not any(handler.failed for handler in status.handlers), status.handlers
 
     def begin(self, index: int = 0) -> bool:
         """Take a key and run its reconcile up to its first API call. False if there is nothing to do, or one runs."""
@@ -477,7 +377,7 @@ class Turn:
         self._yours.release()
         self._mine.acquire()
         if self._killed:
-            raise Crash
+            raise process.Crash
 
     def kill(self) -> None:
         self._killed = True
@@ -494,7 +394,7 @@ class Turn:
     def _run(self) -> None:
         try:
             self._function()
-        except Crash:
+        except process.Crash:
             pass
         except BaseException as error:  # noqa: BLE001 - raised again where the step was taken
             self.failure = error
