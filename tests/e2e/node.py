@@ -20,11 +20,16 @@ from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
+from pysedna.controller import Manager
 from pysedna.testing import ControlPlane, Settings
+from pysedna.testing.cluster.nodes.node_keeper import NodeKeeper
+from pysedna.testing.cluster.nodes.simulated_nodes import simulated_node
+from pysedna.testing.control_plane.binaries import find_binaries
 from pysedna.testing.control_plane.ports import free_ports
 from pysedna.testing.control_plane.process import Server
 from pysedna.testing.control_plane.servers import CONTROLLERS
 from tests.e2e.disk import ROOT, Disk
+from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
 
 T = TypeVar("T")
@@ -34,6 +39,9 @@ TIMEOUT = 600
 
 API_SERVER = "10.0.2.100"
 """The API server's address in the guest."""
+
+NODE_LIFECYCLE = "node-lifecycle-controller"
+"""The heartbeats of a busy guest come late, so this controller runs only during `Node.outage`."""
 
 KERNEL_OPTIONS = (
     "root=/dev/nvme0n1 rw rootwait net.ifnames=0",  # Debian's cloud kernel needs no initrd for an NVMe disk
@@ -93,6 +101,27 @@ class Node:
             }
             self.guest("cat >/etc/kubelet.d/reserved.conf; systemctl restart kubelet", stdin=json.dumps(config))
             until(lambda: self._unallocatable() == unallocatable, "the kubelet has restarted")
+
+    @contextmanager
+    def outage(self) -> Iterator[None]:
+        """Drop the guest's packets to the API server, and enter the block when Kubernetes has tainted the node."""
+        nodes, rule = self.client.resource("v1", "Node"), f"OUTPUT --destination {API_SERVER} --jump DROP"
+        program = find_binaries(Settings.from_environment(), ["kube-controller-manager"])["kube-controller-manager"]
+        options = [f"--kubeconfig={self._environment['KUBECONFIG']}", "--secure-port=0", "--leader-elect=false"]
+        controller = Server(NODE_LIFECYCLE, directory=self.folder, temporary=False)
+        # If all nodes are unreachable, Kubernetes suspects its own network and evicts nothing. So add a healthy node.
+        spare = Manager(self.client, name="spare", http=None)
+        spare.add(NodeKeeper(self.client, [simulated_node("spare")], heartbeat_seconds=5))
+        with ExitStack() as stack:
+            stack.callback(self.host, "kubectl delete pods -A --field-selector spec.nodeName=spare --force")
+            stack.enter_context(RunningManager(spare))
+            controller.start([program, f"--controllers={NODE_LIFECYCLE}", *options])
+            stack.callback(controller.kill)
+            stack.callback(until, lambda: "unreachable" not in str(nodes.get("cloud")["spec"]), "the node is back")
+            self.guest(f"iptables --insert {rule}")
+            stack.callback(self.guest, f"iptables --delete {rule}")
+            until(lambda: "NoExecute" in str(nodes.get("cloud")["spec"]), "the outage has been noticed")
+            yield
 
     def _unallocatable(self) -> int:
         status = self.client.resource("v1", "Node").get("cloud")["status"]
@@ -159,10 +188,11 @@ def _control_plane(folder: Path) -> ControlPlane:
     }
     (folder / "egress.json").write_text(json.dumps(egress))
     controllers = "daemonset endpoints endpointslice persistentvolume-binder root-ca-certificate-publisher statefulset"
+    names = (*CONTROLLERS, *(f"{name}-controller" for name in controllers.split()))
     return ControlPlane(
         folder=folder,
         settings=replace(Settings.from_environment(), use_existing_cluster=False, start_timeout=TIMEOUT),
-        controllers=(*CONTROLLERS, *(f"{name}-controller" for name in controllers.split())),
+        controllers=[name for name in names if name != NODE_LIFECYCLE],
         api_server_args=(
             f"--advertise-address={API_SERVER}",
             "--endpoint-reconciler-type=lease",
@@ -172,6 +202,7 @@ def _control_plane(folder: Path) -> ControlPlane:
             "--allow-privileged",
             "--enable-admission-plugins=ServiceAccount,OwnerReferencesPermissionEnforcement",
             "--disable-admission-plugins=TaintNodesByCondition",  # no controller would remove the taint of a new node
+            *(f"--default-{taint}-toleration-seconds=10" for taint in ("not-ready", "unreachable")),
         ),
     )
 

@@ -31,7 +31,7 @@ def start_control_plane(cleanup: ExitStack, *, controllers: bool, process_nodes:
     # pending pods of that cluster.
     settings = replace(Settings.from_environment(), use_existing_cluster=False)
     names = (*CONTROLLERS, *_MORE_CONTROLLERS) if controllers else ()
-    # Disable the plugin that taints each new node as not ready, because no controller here would remove the taint.
+    # Disable the plugin that taints each new node as not ready. Without controllers, nothing would remove the taint.
     flags = ["--disable-admission-plugins=TaintNodesByCondition"]
     if process_nodes is None:
         return cleanup.enter_context(ControlPlane(controllers=names, api_server_args=flags, settings=settings))

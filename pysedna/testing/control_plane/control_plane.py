@@ -42,6 +42,8 @@ class ControlPlane:
     :param api_server_args: additional flags for kube-apiserver, such as ``--feature-gates=WatchList=false``.
         To give pods the token of their service account, pass ``--enable-admission-plugins=ServiceAccount``.
         To call a webhook behind a Service of type ExternalName, pass ``--enable-aggregator-routing=false``.
+    :param controller_manager_args: additional flags for kube-controller-manager, such as
+        ``--node-monitor-grace-period=10s``, after which a node without heartbeats counts as unreachable
     :param etcd_tls: a certificate for 127.0.0.1 and its key, as returned by `self_signed`. If given, etcd requires its
         clients to present this certificate. Otherwise, all users of this machine can read from and write to etcd.
     :param settings: the locations of the programs, and their start and stop timeouts; by default they are read from the
@@ -56,6 +58,7 @@ class ControlPlane:
         folder: str | Path | None = None,
         controllers: Sequence[str] = CONTROLLERS,
         api_server_args: Sequence[str] = (),
+        controller_manager_args: Sequence[str] = (),
         etcd_tls: tuple[Path, Path] | None = None,
         settings: Settings | None = None,
     ) -> None:
@@ -63,6 +66,7 @@ class ControlPlane:
         self._given_folder = None if folder is None else Path(folder)
         self._controllers = tuple(controllers)
         self._api_server_args = tuple(api_server_args)
+        self._controller_manager_args = tuple(controller_manager_args)
         self._etcd_tls = etcd_tls
         self._folder: Path | None = None
         self._servers: Servers | None = None
@@ -93,6 +97,7 @@ class ControlPlane:
                     temporary=self._given_folder is None,
                     controllers=self._controllers,
                     api_server_args=self._api_server_args,
+                    controller_manager_args=self._controller_manager_args,
                     etcd_tls=self._etcd_tls,
                     start_timeout=settings.start_timeout,
                     stop_timeout=settings.stop_timeout,

@@ -26,6 +26,9 @@ CONTROLLERS = (
     "job-controller",
     "ttl-after-finished-controller",
     "serviceaccount-controller",
+    # The next two controllers taint a node that sends no heartbeats, and evict the pods that do not tolerate the taint.
+    "node-lifecycle-controller",
+    "taint-eviction-controller",
     # The next two controllers remove the protection finalizers of PersistentVolumeClaims and PersistentVolumes.
     "persistentvolumeclaim-protection-controller",
     "persistentvolume-protection-controller",
@@ -58,6 +61,7 @@ class Servers:
         temporary: bool,
         controllers: Sequence[str],
         api_server_args: Sequence[str],
+        controller_manager_args: Sequence[str],
         start_timeout: float,
         stop_timeout: float,
         etcd_tls: tuple[Path, Path] | None = None,
@@ -66,6 +70,7 @@ class Servers:
         self._directory = directory
         self._controllers = tuple(controllers)
         self._api_server_args = tuple(api_server_args)
+        self._controller_manager_args = tuple(controller_manager_args)
         self._start_timeout = start_timeout
         self._stop_timeout = stop_timeout
         self._etcd_tls = etcd_tls
@@ -234,6 +239,7 @@ class Servers:
             f"--controllers={','.join(self._controllers)}",
             f"--service-account-private-key-file={self._directory / 'signing.key'}",
             "--secure-port=0",
+            *self._controller_manager_args,
         )
 
     def _write_kubeconfig(self) -> None:
