@@ -236,13 +236,23 @@ def release(owner: Owner, stored: Object) -> Write | None:
 
 
 def update_reference(owner: Owner, stored: Object) -> Write | None:
-    """Return the write that updates the API version in the child's reference to `owner`, or None if it is current."""
-    if not any(
-        each.uid == owner.obj.uid and each.api_version != owner.obj.api_version for each in stored.owner_references
-    ):
+    """Return the write that updates the child's reference to `owner`, or None if the reference is current."""
+    if not _has_outdated_reference(owner, stored):
         return None
     references = [*other_references(owner, stored), owner.reference]
     return Write("patch", {"metadata": {"ownerReferences": references, **preconditions(stored)}}, *_TAKEN[Relation.OWN])
+
+
+def _has_outdated_reference(owner: Owner, stored: Object) -> bool:
+    """Return whether the child refers to the owner's uid, but under another API version or kind.
+
+    The garbage collector looks up an owner by API version and kind. It never deletes the child if the old version was
+    removed from the owner's CRD, or if an earlier operator wrote a kind that does not exist.
+    """
+    current = owner.obj.api_version, owner.obj.kind
+    return any(
+        each.uid == owner.obj.uid and (each.api_version, each.kind) != current for each in stored.owner_references
+    )
 
 
 def needs_finalizer(owner: Owner, desired: Desired) -> bool:
@@ -295,9 +305,7 @@ def _tracking_patch(
     if stored.labels.get(tracking.CONTROLLER) != owner.reconciler:
         patch["labels"] = {tracking.CONTROLLER: owner.reconciler}
     if is_referenced:
-        # Also update the API version in the child's owner reference. Otherwise the garbage collector could no longer
-        # find the owner once the old version is removed from the owner's CRD.
-        if (controller := stored.controller) is None or controller.api_version != owner.obj.api_version:
+        if stored.controller is None or _has_outdated_reference(owner, stored):
             patch["ownerReferences"] = [*other_references(owner, stored), owner.reference]
     elif not patch:
         return release(owner, stored)
