@@ -88,7 +88,7 @@ def step(
             size = obj.get("spec", {}).get("resources", {}).get("requests", {})
             yield from _report(obj, phase="Bound", capacity=size)
         case "apps/v1", "Deployment":
-            yield from _deployment(obj, _pods_of(obj, objects), is_stuck)
+            yield from _deployment(obj, _selected_by(obj, _pods_of(obj, objects)), is_stuck)
         case "apps/v1", "DaemonSet":
             yield from _daemon_set(obj, _pods_of(obj, objects), nodes)
         case "apps/v1", "StatefulSet":
@@ -445,6 +445,11 @@ def _pods_of(owner: Json, objects: Sequence[Json]) -> list[Json]:
     pods = (obj for obj in objects if obj["kind"] == "Pod")
     uid = owner["metadata"]["uid"]
     return [pod for pod in pods if any(each["uid"] == uid for each in pod["metadata"].get("ownerReferences", ()))]
+
+
+def _selected_by(owner: Json, pods: Sequence[Json]) -> list[Json]:
+    selector = LabelSelector.from_dict(owner["spec"]["selector"])
+    return [pod for pod in pods if selector.matches(pod["metadata"].get("labels", {}))]
 
 
 def _reference(owner: Json) -> Json:
