@@ -240,7 +240,7 @@ def test_the_status_shows_that_an_admission_webhook_for_pods_is_down(monkeypatch
     scene = Scene("JointInferenceService")
     scene.reject_pods(monkeypatch, b"-download-", InternalError)
     scene.edit("little", url=NEW)
-    assert (scene.status()["reason"], scene.urls(EDGE)) == ("WorkerRejected", {OLD})
+    assert (scene.status()["reason"], scene.urls(EDGE)) == ("ServerError", {OLD})
 
 
 def test_a_job_that_is_not_allowed_gets_no_download_pod() -> None:
