@@ -8,6 +8,7 @@ import pytest
 
 from informers.errors import (
     ApiError,
+    ConflictError,
     ForbiddenError,
     InternalError,
     ServerTimeoutError,
@@ -241,6 +242,17 @@ def test_the_status_shows_that_an_admission_webhook_for_pods_is_down(monkeypatch
     scene.reject_pods(monkeypatch, b"-download-", InternalError)
     scene.edit("little", url=NEW)
     assert (scene.status()["reason"], scene.urls(EDGE)) == ("ServerError", {OLD})
+
+
+@pytest.mark.parametrize("error", [InternalError, ConflictError, ForbiddenError])
+def test_an_error_that_hits_a_single_dry_run_does_not_cost_a_worker_the_cache(error: type[ApiError]) -> None:
+    scene, errors = Scene("JointInferenceService"), [error("a passing error")]
+    scene.manager.fault = lambda verb, kind, key: (
+        errors.pop() if errors and (verb, kind) == ("post", world.POD) else None
+    )
+    scene.edit("model", url=NEW)
+    assert not errors
+    assert "hostPath" in str(scene.cluster.find(world.DEPLOYMENT, "job-deployment-cloud"))
 
 
 def test_a_job_that_is_not_allowed_gets_no_download_pod() -> None:

@@ -69,10 +69,15 @@ def of_failed_write(write: FailedWrite) -> Problem | None:
         return Problem(NAME_TAKEN, str(error))
     if isinstance(error, ForbiddenError) and error.has_cause("NamespaceTerminating"):
         return None  # the job is about to be deleted with its namespace
-    is_rejected = isinstance(error, ForbiddenError | InvalidError | BadRequestError)
+    is_rejected = is_rejection(error)
     detail = error.message if isinstance(error, ApiError) else str(error)
     message = f"cannot {write.verb} {write.kind} {write.key.name}: {detail}"
     return Problem(REJECTED if is_rejected else SERVER_ERROR, message) if is_rejected or write.persistent else None
+
+
+def is_rejection(error: Exception) -> bool:
+    """Return whether the API server objects to the written object. Any other error may pass by itself."""
+    return isinstance(error, ForbiddenError | InvalidError | BadRequestError)
 
 
 def no_autoscaling(names: Iterable[str]) -> Problem | None:

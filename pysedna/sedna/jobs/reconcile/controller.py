@@ -330,19 +330,18 @@ class JobReconciler(Generic[S]):
             )
 
 
-def _dry_run(context: Context, pod: Mapping[str, Any]) -> str | None:
-    """Return why the API server would reject a pod, or None if it would accept the pod.
+def _dry_run(context: Context, pod: Mapping[str, Any]) -> Problem | None:
+    """Return why the API server would not create a pod, or None if it would create the pod.
 
-    If the server is overloaded or unavailable, its error says nothing about the pod. That error is raised, so that the
-    reconcile is retried. An InternalError counts as a rejection, because the server rejects pods with that error while
-    an admission webhook is down, and the job's status should say so.
+    If the server is overloaded or unavailable, its error is raised, so that the reconcile is retried. An InternalError
+    is returned instead, because the server answers so while an admission webhook is down, and the status should say so.
     """
     try:
         context.client.resource(POD).create(pod, dry_run=True)
     except ApiError as error:
         if error.retriable and not isinstance(error, InternalError):
             raise
-        return error.message
+        return Problem(problems.REJECTED if problems.is_rejection(error) else problems.SERVER_ERROR, error.message)
     return None
 
 

@@ -36,9 +36,13 @@ from pysedna.sedna.jobs.reconcile.inputs import models_hash
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Rollout
 
 RETRY_SECONDS = 60.0  # the wait before a download pod that was rejected or evicted is tried again
+SERVER_RETRY_SECONDS = 10.0  # the wait before a dry run is repeated after an error that says nothing about the pod
 
-DryRun = Callable[[Mapping[str, Any]], str | None]
-"""Returns why the API server would reject a pod, or None if it would accept the pod."""
+DryRun = Callable[[Mapping[str, Any]], Problem | None]
+"""Returns why the API server would not create a pod, or None if it would create the pod.
+
+The reason of the Problem is `REJECTED` only if the server objects to the pod, and not if a webhook fails, for example.
+"""
 
 
 def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
@@ -46,10 +50,12 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
 
     The cache is a hostPath volume, which Pod Security and other policies forbid in many namespaces. To find out whether
     the cache is forbidden, we send two dry-run requests to create a pod, one with the cache and one without. The cache
-    counts as forbidden if the first pod is rejected, and the second pod is accepted or gets a different error.
+    counts as forbidden if the first pod is rejected, and the second pod is accepted or rejected with another message.
+    The cause of a rejection, such as a used-up quota, may end between the two requests. So the first request is
+    repeated, and must have the same result.
 
-    If both pods get the same error, for example because an admission webhook is down, we cannot tell whether the cache
-    is forbidden. The workers then get the cache. No event tells us when the webhook is back, so the returned snapshot
+    In all other cases of an error, for example if an admission webhook is down, we cannot tell whether the cache is
+    forbidden. The workers then get the cache. No event tells us when the webhook is back, so the returned snapshot
     requests another reconcile, which repeats the dry runs.
     """
     found = snapshot.references
@@ -60,12 +66,15 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
             # The dry run needs a pod name that is not taken. A download pod's name is derived from the spec hash, and
             # an empty hash gives a name that no real pod has.
             probe = replace(workload, spec_hash="")
-            answer = dry_run(download_pod(snapshot.job, probe, storage, ""))
-            if answer is None:
+            with_cache, without_cache = (download_pod(snapshot.job, probe, each, "") for each in (storage, other))
+            if (answer := dry_run(with_cache)) is None:
                 break
-            if answer != dry_run(download_pod(snapshot.job, probe, other, "")):
-                return replace(snapshot, references=private)
-            return replace(snapshot, rollout=Rollout(requeue_after=RETRY_SECONDS))
+            if answer.reason == REJECTED:
+                control = dry_run(without_cache)
+                differs = control is None or (control.reason == REJECTED and control != answer)
+                if differs and dry_run(with_cache) == answer:
+                    return replace(snapshot, references=private)
+            return replace(snapshot, rollout=Rollout(requeue_after=_retry_seconds(answer)))
     return snapshot
 
 
@@ -103,11 +112,11 @@ def _step(workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot
     name, observed = small["metadata"]["name"], snapshot.observed
     downloading = Problem(DOWNLOADING, f"see the log of pod {name}")
     if (pod := observed.download_pods.get(name)) is None:
-        if (rejection := dry_run(small)) is None:
+        if (error := dry_run(small)) is None:
             return _Step(small, downloading)
-        if full != small and dry_run(full) is None:
+        if error.reason == REJECTED and full != small and dry_run(full) is None:
             return _Step(full, downloading)
-        return _Step(None, Problem(REJECTED, f"cannot create Pod {name}: {rejection}"), RETRY_SECONDS)
+        return _Step(None, Problem(error.reason, f"cannot create Pod {name}: {error.message}"), _retry_seconds(error))
     if has_downloaded(pod):
         return _Step(pod)
     if pod.uid in observed.ended:
@@ -117,6 +126,10 @@ def _step(workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot
         # it is deleted. The deletion event triggers another reconcile, which creates the pod again.
         return _Step(pod, failed, left) if left > 0 else _Step(None, failed)
     return _Step(pod, pod_problem(pod) or Problem(DOWNLOADING, pending_message(pod) or downloading.message))
+
+
+def _retry_seconds(error: Problem) -> float:
+    return RETRY_SECONDS if error.reason == REJECTED else SERVER_RETRY_SECONDS
 
 
 def _hold_reason(steps: Sequence[_Step]) -> Problem | None:
