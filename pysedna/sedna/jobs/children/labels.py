@@ -17,8 +17,8 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, TypeAlias
 
 from informers import Object
 from pysedna.sedna.api.common import GROUP
@@ -30,6 +30,11 @@ ADOPTED = f"{GROUP}/adopted-spec-hash"
 INPUTS = f"{GROUP}/inputs"
 APP = "app.sedna.io"
 HASH_LENGTH = 16  # hex digits, few enough to fit in a label value
+# Up to version 0.6, Sedna's Global Manager used other names for two kinds, both in labels and in owner references.
+_OLD_KINDS = {"JointInferenceService": "JointInference", "ObjectSearchService": "ObjectSearch"}
+
+Slot: TypeAlias = tuple[str, str]
+"""The type and the index of a worker, which identify the worker within its job. A sole worker has the index "0"."""
 
 
 def prefix(kind: str) -> str:
@@ -72,9 +77,36 @@ def selector(job: Job[Any], worker_type: str, index: int | None = None) -> dict[
     }
 
 
+def old_selector(job: Job[Any], worker_type: str) -> dict[str, str]:
+    """Return the labels with which Sedna 0.6 selects the pods of one worker type."""
+    kind = _OLD_KINDS.get(job.kind, job.kind)
+    return {name_label(kind): job.name, uid_label(kind): job.uid, type_label(kind): worker_type}
+
+
+def has_old_labels(child_labels: Mapping[str, str], job: Job[Any]) -> bool:
+    """Return whether a child of the job has labels that only Sedna 0.6 and earlier versions set."""
+    return job.kind in _OLD_KINDS and child_labels.get(uid_label(_OLD_KINDS[job.kind])) == job.uid
+
+
+def job_of(child_labels: Mapping[str, str], kind: str) -> tuple[str | None, str | None]:
+    """Return the name and the UID of the job for which a child was created."""
+    return _value(child_labels, name_label, kind), _value(child_labels, uid_label, kind)
+
+
 def worker_of(child_labels: Mapping[str, str], kind: str) -> tuple[str | None, str | None]:
     """Return the type and index of the worker that a child belongs to."""
-    return child_labels.get(type_label(kind)), child_labels.get(index_label(kind))
+    return _value(child_labels, type_label, kind), child_labels.get(index_label(kind))
+
+
+def slot_of(child_labels: Mapping[str, str], kind: str) -> Slot:
+    """Return the result of `worker_of`, with defaults for missing labels."""
+    worker_type, index = worker_of(child_labels, kind)
+    return worker_type or "", index or "0"
+
+
+def _value(child_labels: Mapping[str, str], key: Callable[[str], str], kind: str) -> str | None:
+    value = child_labels.get(key(kind))
+    return child_labels.get(key(_OLD_KINDS[kind])) if value is None and kind in _OLD_KINDS else value
 
 
 def is_selected(child: Object, job: Job[Any], worker_type: str) -> bool:

@@ -75,5 +75,5 @@ class ByJob:
 
 
 def _job_of(worker: Object, kind: str) -> list[ObjectKey]:
-    name = worker.labels.get(labels.name_label(kind))
+    name, _ = labels.job_of(worker.labels, kind)
     return [ObjectKey(worker.namespace, name)] if name else []
