@@ -37,7 +37,8 @@ class Workload:
     """The pod or Deployment that runs a worker.
 
     `template` is the worker's template with defaults filled in. `spec_hash` is a hash of the parts of the job's spec
-    that determine the worker. A live pod or Deployment is out of date if it is labeled with a different hash.
+    that determine the worker. A live pod or Deployment is out of date if it is labeled with a different hash. `node` is
+    the only node on which the worker can run, or an empty string if the worker is not pinned to one node.
     """
 
     kind: GroupVersionKind
@@ -45,6 +46,12 @@ class Workload:
     template: Mapping[str, Any]
     spec_hash: str
     worker: Worker
+    node: str = ""
+
+    @property
+    def slot(self) -> labels.Slot:
+        """The type and the index of the worker."""
+        return self.worker.type, str(self.worker.index or 0)
 
     def is_recreated(self, job: Job[Any]) -> bool:
         """Return whether the old pod of a Deployment must stop before a new pod starts."""

@@ -30,6 +30,7 @@ from pysedna.sedna.api.workloads import DownloadedModel, RunInput, RunInputs
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.hub_downloads import downloaded_commits
 from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.pinning import pinned_node, with_outage_tolerations
 from pysedna.sedna.jobs.children.pod_state import node_name
 from pysedna.sedna.jobs.children.problems import AWAY_FROM_DATASET, INPUTS_CHANGED, Problem, combine
 from pysedna.sedna.jobs.children.references import ResolvedReferences, read_dataset, read_model, references
@@ -234,11 +235,14 @@ def _record(workload: Workload, locations: _Locations) -> Workload:
 
 
 def _place(workload: Workload, snapshot: JobSnapshot) -> Workload:
-    spec, nodes = workload.template["spec"], [*_dataset_nodes(workload, snapshot.references).values()]
-    is_placed = any(spec.get(field) for field in ("nodeName", "nodeSelector", "affinity"))
-    if not nodes or is_placed or snapshot.observed.pods_of(workload, snapshot.job):
-        return workload
-    return replace(workload, template={**workload.template, "spec": {**spec, "nodeName": nodes[0]}})
+    """Return the workload with its only node and the tolerations of a pinned worker, if the worker is pinned."""
+    template, spec = workload.template, workload.template["spec"]
+    node, homes = pinned_node(spec), [*_dataset_nodes(workload, snapshot.references).values()]
+    if homes and not any(spec.get(field) for field in ("nodeName", "nodeSelector", "affinity")):
+        node = homes[0]
+        if all(pod.deletion_timestamp is not None for pod in snapshot.observed.pods_of(workload, snapshot.job)):
+            template = {**template, "spec": {**spec, "nodeName": node}}
+    return replace(workload, template=with_outage_tolerations(template), node=node) if node else workload
 
 
 def _dataset_nodes(workload: Workload, found: ResolvedReferences) -> dict[str, str]:

@@ -1,0 +1,92 @@
+"""Recognizes the workers that can run on only one node, and lets them stay there during an outage. Does no I/O.
+
+When a node stops sending heartbeats, Kubernetes taints the node, and evicts the node's pods five minutes later, so that
+their replacements can start elsewhere. A *pinned* worker has nowhere else to go. Its eviction only kills the worker
+when the node's link returns. So a pinned worker tolerates these taints without a time limit, like the pod of a
+DaemonSet. See https://kubernetes.io/docs/concepts/scheduling-eviction/taint-and-toleration/#taint-based-evictions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from informers import Object
+
+_HOSTNAME = "kubernetes.io/hostname"
+_OUTAGE_TOLERATIONS = [
+    {"key": f"node.kubernetes.io/{taint}", "operator": "Exists", "effect": "NoExecute"}
+    for taint in ("not-ready", "unreachable")
+]
+
+
+def pinned_node(pod_spec: Mapping[str, Any]) -> str:
+    """Return the name or the hostname of the only node that a pod spec allows, or "" if it may allow several nodes."""
+    return str(pod_spec.get("nodeName") or _selected_node(pod_spec))
+
+
+def node_names(pod: Object) -> set[str]:
+    """Return the name of a stored pod's node, and the node's hostname if the pod is pinned by that hostname."""
+    spec = pod.get("spec") or {}
+    return {spec.get("nodeName") or "", _selected_node(spec)} - {""}
+
+
+def with_outage_tolerations(template: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the pod template with a toleration for each taint of an outage, unless the template already has one."""
+    given = template["spec"].get("tolerations") or []
+    if not isinstance(given, list):  # the API server rejects the pod
+        return template
+    added = [ours for ours in _OUTAGE_TOLERATIONS if not any(_covers(each, ours["key"]) for each in given)]
+    return {**template, "spec": {**template["spec"], "tolerations": [*given, *added]}}
+
+
+def updated_tolerations(pod: Object, template: Mapping[str, Any]) -> list[Any] | None:
+    """Return the tolerations with which a running pod survives an outage as `template` says, or None if it does.
+
+    The API server gives each new pod tolerations that last five minutes. An update cannot remove a toleration, but it
+    can remove the toleration's time limit.
+    """
+    desired = template["spec"].get("tolerations")
+    stored: Sequence[Any] = pod.to_dict()["spec"].get("tolerations") or []
+    result = list(stored)
+    for ours in _OUTAGE_TOLERATIONS:
+        if isinstance(desired, list) and ours in desired:
+            result = [ours if _without_limit(each) == ours else each for each in result]
+            result += [] if any(_covers(each, ours["key"]) for each in result) else [ours]
+    return None if result == stored else result
+
+
+def _without_limit(toleration: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in toleration.items() if name != "tolerationSeconds"}
+
+
+def _covers(toleration: Any, key: str) -> bool:
+    """Return whether a toleration is about a taint. The admission plugin DefaultTolerationSeconds has the same rule."""
+    return (
+        isinstance(toleration, Mapping)
+        and (toleration.get("key") or key) == key
+        and (toleration.get("effect") or "NoExecute") == "NoExecute"
+    )
+
+
+def _selected_node(pod_spec: Mapping[str, Any]) -> str:
+    """Return the only node that the node selector or the required node affinity allows, or an empty string."""
+    match pod_spec:
+        case {"nodeSelector": {**selector}} if selector.get(_HOSTNAME):
+            return str(selector[_HOSTNAME])
+        case {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": required}}}:
+            match required:
+                case {"nodeSelectorTerms": [*terms]}:
+                    nodes = set(map(_node_of_term, terms))  # a node has to match only one of the terms
+                    return nodes.pop() if len(nodes) == 1 else ""
+    return ""
+
+
+def _node_of_term(term: Any) -> str:
+    for field, key in (("matchFields", "metadata.name"), ("matchExpressions", _HOSTNAME)):
+        requirements = term.get(field) if isinstance(term, Mapping) else None
+        for requirement in requirements if isinstance(requirements, Sequence) else ():
+            match requirement:
+                case {"key": found, "operator": "In", "values": [str(node)]} if found == key:
+                    return node
+    return ""
