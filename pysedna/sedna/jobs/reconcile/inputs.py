@@ -29,6 +29,7 @@ from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.api.workloads import DownloadedModel, RunInput, RunInputs
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.hub_downloads import downloaded_commits
+from pysedna.sedna.jobs.children.inherited_models import changed_models
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pinning import pinned_node, with_outage_tolerations
 from pysedna.sedna.jobs.children.pod_state import node_name
@@ -97,7 +98,8 @@ def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
         if labels.spec_hash_of(pod, job.kind) == first.spec_hash and pod.deletion_timestamp is None
     ]
     current, in_job, in_pods = _locations(every, found), _recorded_in_job(job, first.spec_hash), _recorded_in_pods(pods)
-    started = {**current, **{key: _restored(entry, current.get(key)) for key, entry in in_job.items()}, **in_pods}
+    known = {**current, **_inherited_locations(snapshot, first.spec_hash, current)}
+    started = {**known, **{key: _restored(entry, known.get(key)) for key, entry in in_job.items()}, **in_pods}
     changed = [key for key, location in started.items() if location != current.get(key)]
     reported = {url: report.commit for pod in reversed(pods) for url, report in downloaded_commits(pod).items()}
     for key, location in started.items():
@@ -164,6 +166,20 @@ def _recorded_in_pods(pods: Iterable[Object]) -> _Locations:
             recorded |= msgspec.json.decode(pod.annotations.get(labels.INPUTS, ""), type=_Locations)
     # Validate the recorded locations, because anyone who is allowed to edit a pod can change the annotation.
     return {key: location for key, location in recorded.items() if _is_valid(key, location)}
+
+
+def _inherited_locations(snapshot: JobSnapshot, spec_hash: str, current: _Locations) -> _Locations:
+    """Return the locations of the Models that were edited after Sedna's Global Manager had started the job's pods."""
+    job, result = snapshot.job, _Locations()
+    # The pods of a job that was never edited are always adopted, so they count before they have a spec hash.
+    hashes = (spec_hash, "") if job.generation == 1 else (spec_hash,)
+    workers = {workload.worker.type: workload.worker for workload in snapshot.workloads}
+    for pod in snapshot.observed.of(POD).values():
+        if labels.INPUTS not in pod.annotations and labels.spec_hash_of(pod, job.kind) in hashes:
+            worker = workers.get(labels.slot_of(pod.labels, job.kind)[0])
+            urls = changed_models(worker, pod["spec"], snapshot.references) if worker is not None else {}
+            result |= {f"Model {name}": {**current[f"Model {name}"], "url": url} for name, url in urls.items()}
+    return result
 
 
 def _is_valid(key: str, location: _Location) -> bool:
