@@ -32,9 +32,10 @@ def report(running: Any, **status: Any) -> None:
 @pytest.mark.parametrize(
     ("marks", "phase"),
     [
-        (disruption("TerminationByKubelet"), "Failed"),
-        ({"reason": "Evicted"}, "Failed"),
-        ({"reason": "Terminated"}, "Failed"),  # node shutdown
+        (disruption("TerminationByKubelet"), "Running"),
+        ({"reason": "Evicted"}, "Running"),
+        ({"reason": "Terminated"}, "Running"),  # node shutdown
+        ({"reason": "DeadlineExceeded"}, "Failed"),
         (disruption("EvictionByEvictionAPI"), "Running"),
         (disruption("PreemptionByScheduler"), "Running"),
         (disruption("DeletionByTaintManager"), "Running"),

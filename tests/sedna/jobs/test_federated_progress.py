@@ -116,13 +116,13 @@ def test_a_failed_worker_fails_the_job_with_its_name_and_reason() -> None:
     there = pods("Running", "Running", None)
     ended = {"name": "worker", "state": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}
     lost = pods(None, None, "Failed")[0].to_dict()
-    lost["status"].update(reason="Evicted", message="out of memory", containerStatuses=[ended])
+    lost["status"].update(reason="DeadlineExceeded", message="too slow", containerStatuses=[ended])
     change = status(make.federated_job(), [*there, make.live(lost)], problem=None, now=NOW)
     assert (change.fields["phase"], change.fields["failed"], change.fields["active"]) == ("Failed", 1, 2)
     failed = condition(change, "Failed")
     assert failed["reason"] == "workerFailed"
     assert failed["message"] == (
-        "pod defects-train-1 failed: Evicted, out of memory, container worker exited with code 137 (OOMKilled)"
+        "pod defects-train-1 failed: DeadlineExceeded, too slow, container worker exited with code 137 (OOMKilled)"
     )
     assert [(note.type, note.reason) for note in change.events] == [("Warning", "workerFailed")]
     assert "completionTime" not in change.fields
