@@ -39,6 +39,7 @@ _SPEC = ("InvalidSpec", "NoTrainingWorkers", "NameTooLong", "InvalidName", "Port
 _WORKER_PROBLEMS = {
     "CrashLoopBackOff": ("keeps crashing", "Read the log of the last run to see why it ended."),
     "ContainerExited": ("has exited", "Read the log of the container to see why it ended."),
+    "WorkerEvicted": ("was stopped by its node", "Check the node's resources. The manager replaces the pod."),
     "InvalidImageName": ("has an invalid image name", "Correct the name of the image in the job's template."),
     "ErrImageNeverPull": ("has no image", "Load the image onto the node, or change imagePullPolicy."),
     "CreateContainerConfigError": ("has an incomplete configuration", "Create what the container refers to."),

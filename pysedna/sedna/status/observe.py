@@ -22,7 +22,16 @@ from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.edge.disconnections import disconnected_nodes
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.pod_state import PodState, node_name, pending_message, pod_problem, pod_state, restarts
+from pysedna.sedna.jobs.children.pod_state import (
+    PodState,
+    eviction_message,
+    node_name,
+    pending_message,
+    pod_problem,
+    pod_state,
+    restarts,
+)
+from pysedna.sedna.jobs.children.problems import EVICTED
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.lifecycle import WAITS
 from pysedna.sedna.status.snapshot import (
@@ -61,6 +70,7 @@ _STATES: Mapping[PodState, WorkerState] = {
     PodState.RUNNING: "running",
     PodState.SUCCEEDED: "succeeded",
     PodState.FAILED: "failed",
+    PodState.EVICTED: "trouble",  # an evicted pod that has not been replaced waits for a delay
 }
 
 Warnings = Mapping[str, tuple[str, str]]
@@ -298,7 +308,7 @@ def _stage(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, C
 def _current(kind: str, pods: Sequence[Object]) -> list[Object]:
     """Return the pods that have not been replaced.
 
-    A pod counts as replaced if it is terminating or has failed, and a newer pod exists for the same worker.
+    A pod counts as replaced if it is terminating, has failed or was evicted, and its worker has a newer pod.
     """
     newest: dict[tuple[str | None, str | None], str] = {}
     for pod in pods:
@@ -307,7 +317,7 @@ def _current(kind: str, pods: Sequence[Object]) -> list[Object]:
     return [
         pod
         for pod in pods
-        if pod_state(pod) not in (PodState.STOPPING, PodState.FAILED)
+        if pod_state(pod) not in (PodState.STOPPING, PodState.FAILED, PodState.EVICTED)
         or str(pod.creation_timestamp) == newest[labels.worker_of(pod.labels, kind)]
     ]
 
@@ -342,6 +352,8 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
             message = f"pod {pod.name}: container {bad.get('name')} keeps exiting with {exit_}"
     elif phase is PodState.FAILED:
         message = failure_message(pod)
+    elif phase is PodState.EVICTED:
+        reason, message = EVICTED, eviction_message(pod)
     elif phase is PodState.WAITING:
         waits = (bad.get("state") or {}).get("waiting") or {}
         from_status = waits.get("reason") or "", waits.get("message") or _progress(pod)

@@ -1,7 +1,7 @@
 """Reads a pod's status to find out whether its worker is running or has ended, and what keeps it from running.
 
 The phase of a pod that is being deleted is ignored: its containers are being stopped, and the kubelet may report them
-as failed or as succeeded. A pod that the kubelet itself has stopped, for example in an eviction, counts as failed
+as failed or as succeeded. A pod that its node has stopped or rejected, for example in a shutdown, counts as evicted
 whatever its exit codes are.
 See https://kubernetes.io/docs/concepts/workloads/pods/disruptions/#pod-disruption-conditions.
 """
@@ -9,6 +9,8 @@ See https://kubernetes.io/docs/concepts/workloads/pods/disruptions/#pod-disrupti
 from __future__ import annotations
 
 import enum
+from collections.abc import Mapping
+from typing import Any
 
 from informers import Object
 from informers.objects import container_statuses, disruption_of, find_problem
@@ -17,8 +19,8 @@ from pysedna.sedna.jobs.children.problems import Problem
 
 # The control plane sets the condition DisruptionTarget with one of these reasons when it is about to delete a pod.
 _DELETIONS = ("DeletionByPodGC", "DeletionByTaintManager", "EvictionByEvictionAPI", "PreemptionByScheduler")
-# The values of `status.reason` for a pod that the kubelet has stopped. Not all kubelets set DisruptionTarget.
-_TERMINATIONS = ("Evicted", "Preempting", "Terminated", "Shutdown", "NodeShutdown", "DeadlineExceeded")
+# The reasons with which a container has ended if its node has lost it, for example in a power cut.
+_VANISHED = {"Unknown", "ContainerStatusUnknown"}
 
 
 class PodState(enum.Enum):
@@ -28,6 +30,7 @@ class PodState(enum.Enum):
     RUNNING = "running"
     SUCCEEDED = "succeeded"
     FAILED = "failed"
+    EVICTED = "evicted"
     STOPPING = "stopping"
 
 
@@ -45,7 +48,18 @@ def pod_state(pod: Object) -> PodState:
     disruption = disruption_of(status)
     if disruption.get("reason") in _DELETIONS:
         return PodState.STOPPING
-    return PodState.FAILED if disruption or status.get("reason") in _TERMINATIONS else state
+    # A kubelet sets `status.reason` only if the kubelet itself has ended the pod. Not all kubelets also set the
+    # condition DisruptionTarget. Of these reasons, only the template's own activeDeadlineSeconds fails the worker.
+    if status.get("reason") == "DeadlineExceeded":
+        return PodState.FAILED
+    return PodState.EVICTED if disruption or status.get("reason") or _have_vanished(status) else state
+
+
+def _have_vanished(status: Mapping[str, Any]) -> bool:
+    """Return whether containers of a pod have failed, and the node has lost all these containers."""
+    ends = [(container.get("state") or {}).get("terminated") or {} for container in container_statuses(status)]
+    reasons = {end.get("reason") for end in ends if end.get("exitCode")}
+    return bool(reasons) and reasons <= _VANISHED
 
 
 def is_active(pod: Object) -> bool:
@@ -83,6 +97,14 @@ def pending_message(pod: Object) -> str:
     if not node:
         return f"pod {pod.name} is not scheduled yet"
     return f"node {node} has not accepted pod {pod.name}: check that the node exists and is ready"
+
+
+def eviction_message(pod: Object) -> str:
+    """Return a sentence that says why the node of an evicted pod has stopped the pod."""
+    status = pod.get("status") or {}
+    cause = status if status.get("reason") else disruption_of(status)
+    detail = ", ".join(str(part).strip().rstrip(".") for part in (cause.get("reason"), cause.get("message")) if part)
+    return f"node {node_name(pod)} has stopped pod {pod.name}: {detail or 'its containers have vanished'}"
 
 
 def lingering_message(pod: Object) -> str:

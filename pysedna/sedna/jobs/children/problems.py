@@ -35,6 +35,7 @@ AWAY_FROM_DATASET = "AwayFromDataset"
 NAME_TAKEN = "NameTaken"
 OLD_WORKERS = "OldWorkersRunning"
 REJECTED = "WorkerRejected"
+EVICTED = "WorkerEvicted"
 SERVER_ERROR = "ServerError"
 AUTOSCALING_UNAVAILABLE = "AutoscalingUnavailable"
 
