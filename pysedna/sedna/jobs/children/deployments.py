@@ -23,7 +23,7 @@ from pysedna.sedna.jobs.children.worker import Worker
 
 
 def deployment(
-    job: Job[Any], worker: Worker, template: Mapping[str, Any], *, spec_hash: str, recreate: bool
+    job: Job[Any], name: str, worker: Worker, template: Mapping[str, Any], *, spec_hash: str, recreate: bool
 ) -> dict[str, Any]:
     """Return the Deployment of one worker. With `recreate`, the old pod is stopped before a new pod starts."""
     selector = {
@@ -34,7 +34,7 @@ def deployment(
     return {
         "apiVersion": "apps/v1",
         "kind": "Deployment",
-        "metadata": labels.metadata(job, names.deployment_name(job.name, worker.type, worker.index), own_labels),
+        "metadata": labels.metadata(job, name, own_labels),
         "spec": {
             **({} if worker.replicas is None else {"replicas": worker.replicas}),
             "selector": {"matchLabels": selector},
@@ -52,13 +52,13 @@ def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, 
     rejects the live Deployment's pods for mounting the node's model cache. The selector is immutable, so it is kept.
     Whatever other clients have added outside the template is kept too.
     """
-    desired_metadata, count = desired["metadata"], desired["spec"].get("replicas", replicas(live))
+    desired_metadata, count = desired["metadata"], desired["spec"].get("replicas", _replicas_after_hold(live))
     is_current = template_hash(live, kind) == desired_metadata["labels"][labels.hash_label(kind)]
     is_current = is_current and not _has_lost_its_cache(live, desired)
-    if is_current and count == replicas(live):
+    if is_current and count == _replicas_after_hold(live):
         return live
-    result: dict[str, Any] = live.to_dict()
-    result["spec"]["replicas"], metadata = count, result["metadata"]
+    result = _scaled(live.to_dict(), count)
+    metadata = result["metadata"]
     if is_current:
         return result
     metadata["labels"] = {**(metadata.get("labels") or {}), **desired_metadata["labels"]}
@@ -70,6 +70,52 @@ def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, 
     if (spec.get("strategy") or {}).get("type") != strategy["type"]:
         spec["strategy"] = strategy
     return result
+
+
+def with_hold(deployment: Mapping[str, Any], *, is_held: bool) -> Mapping[str, Any]:
+    """Return a Deployment or its manifest, scaled to 0 if `is_held` is true, and otherwise scaled back.
+
+    Scaling to 0 is the only way to keep a ReplicaSet from creating pods. An annotation stores the number of replicas
+    meanwhile, so that any manager can end the hold. If someone scales a held Deployment, that number counts instead.
+    """
+    count, stored = _replicas_after_hold(deployment), _annotations(deployment).get(labels.HELD_REPLICAS)
+    now, later = (0, str(count)) if is_held and count else (count, None)
+    if (now, later) == (replicas(deployment), stored):
+        return deployment
+    return with_annotation(_scaled(deployment, now), labels.HELD_REPLICAS, later)
+
+
+def with_annotation(deployment: Mapping[str, Any], name: str, value: str | None) -> Mapping[str, Any]:
+    """Return a Deployment with an annotation set, or removed if `value` is None. Its pods are not restarted."""
+    if _annotations(deployment).get(name) == value:
+        return deployment
+    body = _as_dict(deployment)
+    annotations = {key: text for key, text in {**_annotations(body), name: value}.items() if text is not None}
+    return {**body, "metadata": {**body["metadata"], "annotations": annotations}}
+
+
+def is_held(live: Object) -> bool:
+    """Return whether the function `with_hold` has scaled a Deployment to 0."""
+    return replicas(live) != _replicas_after_hold(live)
+
+
+def _replicas_after_hold(deployment: Mapping[str, Any]) -> int:
+    stored = _annotations(deployment).get(labels.HELD_REPLICAS, "")
+    return replicas(deployment) or (int(stored) if stored.isdecimal() and len(stored) < 10 else 0)
+
+
+def _scaled(deployment: Mapping[str, Any], count: int) -> dict[str, Any]:
+    """Return a Deployment that has this number of replicas and is not held."""
+    body = _as_dict(with_annotation(deployment, labels.HELD_REPLICAS, None))
+    return {**body, "spec": {**body["spec"], "replicas": count}}
+
+
+def _annotations(deployment: Mapping[str, Any]) -> Mapping[str, str]:
+    return deployment["metadata"].get("annotations") or {}
+
+
+def _as_dict(deployment: Mapping[str, Any]) -> dict[str, Any]:
+    return deployment.to_dict() if isinstance(deployment, Object) else dict(deployment)
 
 
 def _has_lost_its_cache(live: Object, desired: Mapping[str, Any]) -> bool:
@@ -121,9 +167,9 @@ def template_hash(live: Object, kind: str) -> str:
     return str((metadata.get("labels") or {}).get(labels.hash_label(kind)) or live.annotations.get(labels.ADOPTED, ""))
 
 
-def replicas(live: Object) -> int:
+def replicas(deployment: Mapping[str, Any]) -> int:
     """Return the number of replicas in the spec of a Deployment."""
-    count = (live.get("spec") or {}).get("replicas")
+    count = (deployment.get("spec") or {}).get("replicas")
     return 1 if count is None else int(count)
 
 

@@ -28,6 +28,8 @@ GENERATION = f"{GROUP}/job-generation"
 ROLL = f"{GROUP}/roll"
 ADOPTED = f"{GROUP}/adopted-spec-hash"
 INPUTS = f"{GROUP}/inputs"
+HELD_REPLICAS = f"{GROUP}/held-replicas"
+LOST_PODS = f"{GROUP}/lost-pods"
 APP = "app.sedna.io"
 HASH_LENGTH = 16  # hex digits, few enough to fit in a label value
 # Up to version 0.6, Sedna's Global Manager used other names for two kinds, both in labels and in owner references.

@@ -200,4 +200,5 @@ def _manifest(job: Job[Any], workload: Workload, storage: Storage) -> dict[str, 
     )
     if workload.kind == POD:
         return bare_pod(job, workload.name, template)
-    return deployment(job, worker, template, spec_hash=workload.spec_hash, recreate=workload.is_recreated(job))
+    recreate = workload.is_recreated(job)
+    return deployment(job, workload.name, worker, template, spec_hash=workload.spec_hash, recreate=recreate)
