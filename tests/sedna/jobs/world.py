@@ -29,6 +29,7 @@ from pysedna.controller import Cancelled, Manager
 from pysedna.controller.driver import Driver
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.jobs.reconcile.batching import BATCH_PERIOD
 from pysedna.testing import FakeClient
 from pysedna.testing.apiserver import workloads
 from pysedna.testing.apiserver.garbage.collector import GarbageCollector
@@ -316,9 +317,11 @@ class HandManager:
             pass
         return done
 
-    def run_due(self) -> bool:
-        """Run each key that is due now once, to its end. True if there were any."""
-        due = [item for item, time in self.queue.items() if time <= self.clock.now()]
+    def run_due(self, within: float = 0.0) -> bool:
+        """Run each key that is due now or `within` some seconds once, to its end. True if there were any."""
+        while self.step():
+            pass
+        due = [item for item, time in self.queue.items() if time <= self.clock.now() + within]
         for item in due:
             self.begin(list(self.queue).index(item))
             while self.step():
@@ -403,11 +406,15 @@ class Turn:
 
 
 def settle(cluster: Cluster, *managers: HandManager, kubelets: bool = True) -> None:
-    """Let everything happen that is due, until nothing is. Raises if the world does not converge."""
+    """Let everything happen that is due, until nothing is. Raises if the world does not converge.
+
+    Without `kubelets`, the clock does not jump to a reconcile that is further away than the batch period, because the
+    manager would take the terminating pods for lost.
+    """
     for _ in range(100):
         moved = [cluster.collect(), cluster.run_deployments(), kubelets and cluster.run_kubelets()]
         for manager in managers:
-            moved += [manager.pull_all(), manager.drain()]
+            moved += [manager.pull_all(), manager.drain() if kubelets else manager.run_due(within=BATCH_PERIOD)]
         if not any(moved):
             return
     raise AssertionError("the world does not converge")
