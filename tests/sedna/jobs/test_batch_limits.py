@@ -55,6 +55,14 @@ def scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
     return scene
 
 
+def test_an_eviction_does_not_count_towards_the_backoff_limit(scene: Scene) -> None:
+    scene.job(backoffLimit=0)
+    evicted = {"status": {"phase": "Failed", "reason": "Evicted"}}
+    scene.cluster.patch(world.POD, "reid-reid-0", evicted, subresource="status")
+    scene.settle()
+    assert (scene.pods(), scene.status["failed"]) == ({"reid-reid-0": "Running"}, 0)
+
+
 def test_as_many_workers_run_at_once_as_parallelism_allows_until_all_have_succeeded(scene: Scene) -> None:
     scene.job(completions=3, parallelism=2)
     assert scene.pods() == {"reid-reid-0": "Running", "reid-reid-1": "Running"}

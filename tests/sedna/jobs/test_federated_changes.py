@@ -28,7 +28,8 @@ def stored(job: Any = JOB, **metadata: Any) -> list[Object]:
 
 def named(*pods: Object, job: Any = JOB) -> dict[str, str]:
     observed = make.observed(*pods)
-    result = desired_children.pods(wanted(job)[POD], observed.of(POD), observed, job)
+    workloads = make.workloads(FEDERATED_LEARNING, job)
+    result = desired_children.pods(workloads, wanted(job)[POD], observed.of(POD), observed, job)
     return {name: "kept" if pod in pods else "new" for name, pod in result.items()}
 
 
@@ -62,7 +63,7 @@ def test_fewer_workers_replace_the_whole_job() -> None:
 def test_a_name_that_another_object_has_is_reported_and_gets_no_child() -> None:
     foreign = stored()[1]
     observed = make.observed(taken={(POD, foreign.name): foreign})
-    assert foreign.name not in desired_children.children(wanted(), observed)[POD]
+    assert foreign.name not in desired_children.children(wanted(), observed, JOB)[POD]
     (problem,) = desired_children.names_taken(wanted(), observed, JOB)
     assert problem.reason == "NameTaken"
     assert "Pod defects-train-0 already exists" in problem.message

@@ -228,7 +228,7 @@ def test_a_foreign_deployment_with_our_name_is_reported_and_left_alone() -> None
     foreign = make.live(children[DEPLOYMENT]["helmets-deployment-edge"], ownerReferences=[])
     live = [child for child in everything(children) if child.name != foreign.name]
     seen = make.observed(*live, taken={(DEPLOYMENT, foreign.name): foreign})
-    assert foreign.name not in desired_children.children(children, seen)[DEPLOYMENT]
+    assert foreign.name not in desired_children.children(children, seen, make.inference_service())[DEPLOYMENT]
     assert [problem.reason for problem in desired_children.names_taken(children, seen, make.inference_service())] == [
         "NameTaken"
     ]

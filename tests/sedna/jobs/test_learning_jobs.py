@@ -230,13 +230,23 @@ def test_the_inference_worker_does_not_need_the_dataset(learning_scene: NewScene
     scene.until(lambda: scene.rounds() == 1)
 
 
-def test_an_inference_pod_that_was_evicted_is_replaced(learning_scene: NewScene) -> None:
+def test_an_inference_pod_that_has_failed_is_replaced(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.pass_time(2)
-    evicted = scene.pods()["a-inference-0"]["metadata"]["uid"]
+    failed = scene.pods()["a-inference-0"]["metadata"]["uid"]
     scene.cluster.set_phase("a-inference-0", "Failed")
     scene.pass_time(12)
-    assert scene.pods()["a-inference-0"]["metadata"]["uid"] != evicted
+    assert scene.pods()["a-inference-0"]["metadata"]["uid"] != failed
+
+
+@pytest.mark.parametrize("pod", ["a-train-0", "a-inference-0"])
+def test_a_pod_that_its_node_has_stopped_is_replaced_within_the_round(learning_scene: NewScene, pod: str) -> None:
+    scene = running(learning_scene())
+    scene.until(lambda: scene.state() == "Train/Running")
+    evicted = scene.pods()[pod]["metadata"]["uid"]
+    scene.cluster.patch(world.POD, pod, {"status": {"phase": "Failed", "reason": "Terminated"}}, subresource="status")
+    scene.pass_time(2)
+    assert (scene.state(), scene.pods()[pod]["metadata"]["uid"] != evicted) == ("Train/Running", True)
 
 
 def test_a_failed_worker_starts_the_round_again_after_a_pause(learning_scene: NewScene) -> None:

@@ -1,6 +1,6 @@
 """Jobs that Sedna's Global Manager has started go on with the same workers.
 
-The children and conditions here have the shape that sedna-gm gives them on a real API server.
+The children and conditions here have the shape that sedna-gm 0.6.0 and 0.7.0 give them on a real API server.
 """
 
 from __future__ import annotations
@@ -16,8 +16,9 @@ from informers.errors import ForbiddenError
 from pysedna.controller import owner_reference
 from pysedna.sedna.edge import Key
 from pysedna.sedna.edge.frames import Report, encode
+from pysedna.sedna.jobs.children.inherited_models import changed_models
 from pysedna.sedna.jobs.children.references import ResolvedReferences
-from pysedna.sedna.jobs.children.worker import Worker
+from pysedna.sedna.jobs.children.worker import Input, Worker
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.takeover import drift
 from pysedna.testing import FakeRecorder
@@ -26,14 +27,20 @@ from tests.sedna.jobs.kinds import JOB_KINDS
 from tests.sedna.jobs.learning_scene import NewScene
 
 SEDNA = "sedna.io/v1alpha1"
-FEDERATED, SEARCH = "FederatedLearningJob", "ObjectSearchService"
-KINDS = [FEDERATED, SEARCH, "ReidJob", "VideoAnalyticsJob", "JointInferenceService", "FeatureExtractionService"]
+FEDERATED, SEARCH, JOINT = "FederatedLearningJob", "ObjectSearchService", "JointInferenceService"
+FEATURES = "FeatureExtractionService"
+KINDS = [FEDERATED, SEARCH, "ReidJob", "VideoAnalyticsJob", JOINT, FEATURES]
+SERVICES = [SEARCH, JOINT, FEATURES]
+VERSIONS = [*((kind, "0.7") for kind in KINDS), *((kind, "0.6") for kind in SERVICES)]
+ON_NODE = "/home/data/models/m.pb"
 
 
 class Upstream:
     """Creates the children of the job "a" as Sedna's manager does."""
 
-    def __init__(self, cluster: Any, kind: str) -> None:
+    def __init__(self, cluster: Any, kind: str, version: str = "0.7") -> None:
+        self.is_old = version == "0.6"
+        self.owner_kind = kind.removesuffix("Service") if self.is_old and kind != FEATURES else kind
         self.cluster, self.job = cluster, Object.from_dict(cluster.find((SEDNA, kind), "a"))
         self.spec = self.job.to_dict()["spec"]
         self._suffixes = (letter * 5 for letter in "zxwvtsrq")  # the names sort against the order of creation
@@ -43,19 +50,26 @@ class Upstream:
         match self.job.kind:
             case "FederatedLearningJob":
                 common = {"PARTICIPANTS_COUNT": "2", "TRANSMITTER": "ws"}
-                self.pod("aggregation", spec["aggregationWorker"], **common)
+                self.pod("aggregation", spec["aggregationWorker"], MODEL_URL=ON_NODE, **common)
                 for worker in spec["trainingWorkers"]:
                     self.pod("train", worker, DATASET_NAME=worker["dataset"]["name"], MODEL_NAME="model", **common)
             case "ObjectSearchService":
                 self.deployment("reidworker", spec["reidWorkers"])
                 self.deployment("userworker", spec["userWorker"])
+                self.service("userworker")
                 for worker in spec["trackingWorkers"]:
                     self.pod("trackingworker", worker)
+            case "JointInferenceService" if self.is_old:
+                edge = {"template": {"spec": {**spec["edgeWorker"]["template"]["spec"], "hostNetwork": True}}}
+                self.pod("cloud", spec["cloudWorker"], MODEL_URL=ON_NODE)
+                self.service("cloud")
+                self.pod("edge", edge, HEM_NAME="IBT", MODEL_URL=ON_NODE)
             case "JointInferenceService":
-                self.deployment("Cloud", spec["cloudWorker"])
-                self.deployment("Edge", spec["edgeWorker"], HEM_NAME="IBT")
+                self.deployment("Cloud", spec["cloudWorker"], MODEL_URL=ON_NODE)
+                self.deployment("Edge", spec["edgeWorker"], HEM_NAME="IBT", MODEL_URL=ON_NODE)
             case "FeatureExtractionService":
-                self.deployment("fe", spec)
+                self.deployment("fe", spec, MODEL_URL=ON_NODE)
+                self.service("fe")
             case "ReidJob":
                 self.pod("reid", spec)
             case "VideoAnalyticsJob":
@@ -73,15 +87,23 @@ class Upstream:
     def deployment(self, type: str, worker: Any, **environment: str) -> None:
         metadata = self._metadata(f"a-deployment-{type.lower()}", type.lower())
         metadata["labels"]["app.sedna.io"] = f"a-{type}-svc"
+        if self.is_old:
+            metadata["generateName"] = f"{metadata.pop('name')}-"
         template = {"metadata": {"labels": metadata["labels"]}, "spec": self._pod_spec(worker, environment)}
         spec = {"selector": {"matchLabels": metadata["labels"]}, "template": template}
         self.cluster.create({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec})
         world.settle(self.cluster)
 
+    def service(self, type: str) -> None:
+        metadata = self._metadata(f"a-{type}", type)
+        spec = {"selector": metadata["labels"], "ports": [{"name": "tcp-0", "port": 5000}]}
+        self.cluster.create({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec})
+
     def _metadata(self, name: str, type: str) -> dict[str, Any]:
         values = {"name": "a", "uid": self.job.uid, "worker-type": type}
-        labels = {f"{self.job.kind.lower()}.sedna.io/{key}": value for key, value in values.items()}
-        return {"name": name, "namespace": "ns", "labels": labels, "ownerReferences": [owner_reference(self.job)]}
+        labels = {f"{self.owner_kind.lower()}.sedna.io/{key}": value for key, value in values.items()}
+        owner = {**owner_reference(self.job), "kind": self.owner_kind}
+        return {"name": name, "namespace": "ns", "labels": labels, "ownerReferences": [owner]}
 
     def _pod_spec(self, worker: Any, environment: dict[str, str]) -> Any:
         spec = copy.deepcopy(worker["template"]["spec"])
@@ -92,13 +114,13 @@ class Upstream:
 class Switch:
     """A job with the workers of Sedna's manager, and our manager, which has not run yet."""
 
-    def __init__(self, kind: str) -> None:
+    def __init__(self, kind: str, version: str = "0.7") -> None:
         self.kind, self.cluster = kind, world.Cluster()
         for manifest in (make.model("model"), make.model("little"), make.dataset("data-0"), make.dataset("data-1")):
             self.cluster.create(manifest)
         metadata = {"name": "a", "namespace": "ns"}
         self.cluster.create({"apiVersion": SEDNA, "kind": kind, "metadata": metadata, "spec": self._spec("32")})
-        self.upstream = Upstream(self.cluster, kind)
+        self.upstream = Upstream(self.cluster, kind, version)
         self.upstream.start()
         self.before = self.pods()
         self.manager = world.HandManager(self.cluster, [self._setup], recorder=FakeRecorder())
@@ -122,14 +144,23 @@ class Switch:
     def status(self) -> Any:
         return self.cluster.find((SEDNA, self.kind), "a")["status"]
 
+    def workers(self, type: str) -> list[Any]:
+        """Return the pods of a worker, without its download pods."""
+        pods = self.cluster.all(world.POD)
+        return [pod for pod in pods if type in pod["metadata"]["name"] and "download" not in pod["metadata"]["name"]]
+
+    def set_url(self, model: str, url: str) -> None:
+        self.cluster.patch(world.MODEL, model, {"spec": {"url": url}})
+
 
 @pytest.fixture
 def switch(kind: str) -> Switch:
     return Switch(kind)
 
 
-@pytest.mark.parametrize("kind", KINDS)
-def test_workers_keep_running_until_their_spec_changes(switch: Switch) -> None:
+@pytest.mark.parametrize(("kind", "version"), VERSIONS)
+def test_workers_keep_running_until_their_spec_changes(kind: str, version: str) -> None:
+    switch = Switch(kind, version)
     switch.edit("64")
     switch.edit("32")  # only the workers of an edited job are compared with its spec
     switch.settle()
@@ -142,6 +173,109 @@ def test_workers_keep_running_until_their_spec_changes(switch: Switch) -> None:
     switch.settle()
     assert len(switch.pods()) == len(switch.before)
     assert not switch.pods().items() & switch.before.items()
+
+
+@pytest.mark.parametrize("kind", SERVICES)
+def test_the_services_of_sedna_0_6_select_the_old_and_the_new_pods(kind: str) -> None:
+    switch = Switch(kind, "0.6")
+    for value in ("32", "64"):
+        switch.edit(value)
+        switch.settle()
+        for service in switch.cluster.all(world.SERVICE):
+            selector = service["spec"]["selector"].items()
+            assert sum(selector <= pod["metadata"]["labels"].items() for pod in switch.cluster.all(world.POD)) == 1
+
+
+@pytest.mark.parametrize("kind", SERVICES)
+def test_adopted_children_refer_to_a_kind_that_the_garbage_collector_can_find(kind: str) -> None:
+    switch = Switch(kind, "0.6")
+    switch.settle()
+    children = [child for each in (world.POD, world.SERVICE, world.DEPLOYMENT) for child in switch.cluster.all(each)]
+    assert {child["metadata"]["ownerReferences"][0]["kind"] for child in children} - {"Deployment"} == {kind}
+
+
+@pytest.mark.parametrize("lost", [(), (world.POD,), (world.POD, world.SERVICE)])
+def test_the_edge_worker_of_sedna_0_6_stays_on_the_host_network(lost: Any) -> None:
+    switch = Switch(JOINT, "0.6")
+    switch.edit("64")
+    switch.settle()
+    for kind in lost:
+        for child in switch.cluster.all(kind):
+            switch.cluster.delete(kind, child["metadata"]["name"], grace=0)
+    switch.manager.restart()
+    switch.edit("128")
+    switch.settle()
+    assert [pod["spec"].get("hostNetwork") for type in ("cloud", "edge") for pod in switch.workers(type)] == [
+        None,
+        True,
+    ]
+
+
+def test_adopted_pods_are_replaced_like_the_pods_of_a_deployment() -> None:
+    switch = Switch(JOINT, "0.6")
+    switch.edit("64")
+    switch.settle(kubelets=False)
+    states = {
+        type: sorted((pod["status"]["phase"], "deletionTimestamp" in pod["metadata"]) for pod in switch.workers(type))
+        for type in ("cloud", "edge")
+    }
+    assert states == {"cloud": [("Pending", False), ("Running", False)], "edge": [("Running", True)]}
+
+
+def test_an_adopted_pod_keeps_serving_if_the_deployment_of_its_successor_is_rejected() -> None:
+    switch = Switch(JOINT, "0.6")
+    switch.manager.fault = lambda verb, kind, key: ForbiddenError("no") if kind == world.DEPLOYMENT else None
+    switch.edit("64")
+    world.pass_time(switch.cluster, switch.manager, 5)
+    assert (switch.status()["reason"], switch.pods()) == ("WorkerRejected", switch.before)
+
+
+@pytest.mark.parametrize("version", ["0.6", "0.7"])
+def test_a_worker_with_an_old_model_serves_until_the_new_model_is_downloaded(version: str) -> None:
+    switch = Switch(JOINT, version)
+    switch.set_url("little", "https://host/new.pb")  # Sedna ignores this edit, and the service itself is unchanged
+    switch.settle(kubelets=False)
+    (download,) = switch.pods().keys() - switch.before.keys()
+    assert (switch.status()["active"], switch.status()["reason"]) == (1, "Downloading")
+    assert "deletionTimestamp" not in switch.workers("edge")[0]["metadata"]
+    switch.cluster.set_phase(download, "Succeeded")
+    switch.settle()
+    assert ["new.pb" in str(pod["spec"]) for pod in switch.workers("edge")] == [True]
+
+
+@pytest.mark.parametrize("kind", [FEDERATED])
+def test_a_run_keeps_the_model_that_it_had_under_sedna_and_says_so(switch: Switch) -> None:
+    switch.set_url("model", "/models/new.pb")
+    switch.cluster.delete(world.POD, "a-train-xxxxx", grace=0)
+    switch.settle()
+    assert switch.pods().keys() - switch.before.keys() == {"a-train-0"}
+    assert "new.pb" not in str([switch.cluster.all(world.POD), switch.status()["inputs"]])
+    assert "InputsChanged" in [each["type"] for each in switch.status()["conditions"] if each["status"] == "True"]
+
+
+@pytest.mark.parametrize(
+    ("path", "downloaded", "url", "loaded"),
+    [
+        ("/home/data/models/m.pb", None, "/models//m.pb", None),
+        ("/home/data/models/dir", None, "/models/dir/", None),
+        ("/home/data/models/m.pb.old", None, "/models/m.pb", "/models/m.pb.old"),
+        ("/home/data/old/models/m.pb", None, "/models/m.pb", "/old/models/m.pb"),
+        ("/downloads/host/a b.pb", "https://me:pw@host/a%20b.pb?v=1", "https://me:pw@host/a%20b.pb?v=1", None),
+        ("/downloads/host/m.pb", "https://host/m.pb?v=1", "https://host/m.pb?v=2", "https://host/m.pb?v=1"),
+        ("/downloads/host/m.pb", "https://host/m.pb", "s3://host/m.pb", "https://host/m.pb"),
+        ("s3://bucket/m.pb", None, "s3://bucket/m.pb", None),
+        ("s3://bucket/m.pb", None, "s3://bucket/m", "s3://bucket/m.pb"),
+    ],
+)
+def test_the_pod_spec_tells_which_model_a_worker_of_sedna_has_loaded(
+    path: str, downloaded: str | None, url: str, loaded: str | None
+) -> None:
+    spec = {"containers": [{"env": [{"name": "MODEL_URL", "value": path}]}]}
+    spec["initContainers"] = (
+        [{"name": "storage-initializer", "args": [downloaded, "/downloads/"]}] if downloaded else []
+    )
+    worker = Worker("edge", {}, {}, [Input("MODEL_URL", model="m")])
+    assert changed_models(worker, spec, make.found(make.model("m", url))).get("m") == loaded
 
 
 @pytest.mark.parametrize("kind", [FEDERATED, SEARCH])

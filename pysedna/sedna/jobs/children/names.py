@@ -17,7 +17,7 @@ _SERVICE = re.compile(r"[a-z]([-a-z0-9]*[a-z0-9])?")
 
 
 def pod_name(job: str, worker_type: str, index: int, attempt: int = 0) -> str:
-    """Return the name of a worker's pod. `attempt` counts the earlier pods of this worker that have failed."""
+    """Return the name of a worker's pod. `attempt` counts the worker's earlier pods that still hold their names."""
     return f"{job}-{worker_type}-{index}" + (f"-{attempt}" if attempt else "")
 
 

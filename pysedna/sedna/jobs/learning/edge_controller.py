@@ -206,7 +206,8 @@ class LearningClaims:
         """
         pods = self._by_job.find(POD, job.object.key)
         here = (pod for pod in pods if pod.controller is not None and pod.controller.uid == job.uid)
-        return next((pod for pod in here if labels.worker_of(pod.labels, job.kind) == (type, "0")), None)
+        own = [pod for pod in here if labels.worker_of(pod.labels, job.kind) == (type, "0")]
+        return min(own, key=lambda pod: pod.deletion_timestamp is not None, default=None)  # a lost pod comes last
 
     def _expected_report(self, job: Job[Any], dataset: Any) -> _ExpectedReport | None:
         """Return the report that the job is waiting for, or None if no report is due within a time limit."""

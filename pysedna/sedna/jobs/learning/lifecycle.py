@@ -1,7 +1,7 @@
 """Decides which pods a learning job needs in each state of its rounds, and computes its status. Does no I/O.
 
-A job has at most one pod each for training, evaluation and inference, and the names of these pods never change. A new
-training pod can thus be created only after the previous training pod is deleted, so two training pods never run at
+A job has at most one pod each for training, evaluation and inference, and each pod has the same name in every round. A
+new training pod can thus be created only after the previous training pod is deleted, so two training pods never run at
 once. The logs of the last training are kept until the next training starts. The state transitions are in the module
 `rounds`.
 """
@@ -29,7 +29,6 @@ from pysedna.sedna.jobs.children.pod_state import (
     PodState,
     is_active,
     lingering_message,
-    may_run,
     pending_message,
     pod_problem,
     pod_state,
@@ -46,8 +45,8 @@ from pysedna.sedna.jobs.learning.trigger import is_met, training_samples
 from pysedna.sedna.jobs.learning.workers import INFERENCE, current_store
 from pysedna.sedna.jobs.reconcile import desired_children
 from pysedna.sedna.jobs.reconcile.conditions import PAUSE, ConditionUpdate, StatusChange, StatusEvent, status_message
+from pysedna.sedna.jobs.reconcile.evictions import FIRST_DELAY
 from pysedna.sedna.jobs.reconcile.inputs import away_from_dataset
-from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle, Plan
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_workers
 
@@ -212,11 +211,10 @@ def _pods(
     """
     job, observed, live = snapshot.job, snapshot.observed, snapshot.observed.of(POD)
     desired: dict[str, Mapping[str, Any]] = dict(live)
-    for name in (workload.name for workload in due if workload.name in manifests):
-        desired.pop(name, None)
-        desired |= desired_children.pods(
-            {name: manifests[name]}, {name: live[name]} if name in live else {}, observed, job
-        )
+    for workload in (workload for workload in due if workload.name in manifests):
+        own = {pod.name: pod for pod in observed.pods_of(workload, job)}
+        desired.pop(workload.name, None)
+        desired |= desired_children.pods([workload], manifests, own, observed, job)
     for pod in old:
         desired.pop(pod.name, None)
     # `apply_children` does not delete a pod if the API server rejects a new pod in the same call. An invalid new pod
@@ -263,11 +261,10 @@ def _current_pod(snapshot: JobSnapshot) -> Object | None:
 def _failed_inference(due: Sequence[Workload], observed: Observed, now: str) -> tuple[list[Object], float | None]:
     """Return the failed inference pods to replace now, and the seconds to wait if a replacement is not due yet.
 
-    The kubelet restarts crashed containers, but it does not restart a pod that was evicted, so the controller has to
-    replace such a pod. An inference pod should run forever, so any inference pod that has ended counts as failed.
+    An inference pod should run forever. If its restart policy lets it end, it counts as failed whatever its exit code.
     """
     pods = [observed.of(POD).get(workload.name) for workload in due if workload.worker.type == INFERENCE]
-    failed = [pod for pod in pods if pod is not None and not may_run(pod)]
+    failed = [pod for pod in pods if pod is not None and pod_state(pod) in (PodState.FAILED, PodState.SUCCEEDED)]
     left = max([observed.ended.get(pod.uid, 0.0) + FIRST_DELAY - unix_time(now, 0.0) for pod in failed], default=0.0)
     return ([], left) if left > 0 else (failed, None)
 
@@ -367,9 +364,14 @@ def _overwrite_warning(job: Job[Any], found: ResolvedReferences) -> list[StatusE
 
 def _worker_problem(snapshot: JobSnapshot) -> Problem | None:
     """Return why the workers are not running, or None if no reason is known."""
-    pods = list(snapshot.observed.of(POD).values())
+    job, observed = snapshot.job, snapshot.observed
+    pods = list(observed.of(POD).values())
     blockers = [blocker for pod in pods if (blocker := pod_problem(pod)) is not None]
     waits = [detail for pod in pods if (detail := pending_message(pod))]
+    for workload in snapshot.workloads:
+        if not any(pod_state(pod) in (PodState.RUNNING, PodState.SUCCEEDED) for pod in observed.pods_of(workload, job)):
+            blockers += filter(None, [observed.evictions.problem(workload)])
+            waits += map(lingering_message, observed.lost_beside(workload, job))
     old = _current_pod(snapshot)
     if old is not None and pod_state(old) is PodState.STOPPING:
         waits.append(lingering_message(old))

@@ -41,7 +41,7 @@ from informers.objects import unix_time
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.stages import Condition, base_models, data_of, newest, put, round_of, state
 from pysedna.sedna.jobs.children.pod_state import PodState
-from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY, MAX_DELAY
+from pysedna.sedna.jobs.reconcile.evictions import FIRST_DELAY, MAX_DELAY
 from workqueue.rate_limiters import exponential_delay
 
 # Once a round of training, evaluation and deployment has failed this many times, an unusable result stops the automatic

@@ -4,18 +4,18 @@ Each kind of job has a `Lifecycle` object, which says how its workers run: to co
 object decides which children (such as pods, Deployments and Services) are desired now, and `apply_children` creates,
 updates and deletes the children to match.
 
-Between reconciles, this module remembers only two things. The first is the time at which the reconciler first saw that
-a pod had ended. The second is any failure to update a Model's status or to delete a job whose TTL has expired.
+Between reconciles, this module remembers only what it needs to measure delays: when the reconciler first saw that a pod
+had ended or was terminating, the recent evictions, and the failure of a write that `apply_children` does not make.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, Generic, Literal, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
 from informers import (
@@ -48,8 +48,9 @@ from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.references import resolve
 from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import check, child_names, workloads_of
-from pysedna.sedna.jobs.reconcile import batching, desired_children, rollouts
+from pysedna.sedna.jobs.reconcile import batching, desired_children, lost_pods, pod_upkeep, rollouts
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, problem_fields, update_status
+from pysedna.sedna.jobs.reconcile.evictions import Evictions
 from pysedna.sedna.jobs.reconcile.inputs import with_inputs
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.lifecycle import Plan
@@ -62,6 +63,15 @@ S = TypeVar("S", bound=Base)
 _RETRY_SECONDS = 60.0
 _NAMES_PER_EVENT = 10
 _finders: WeakKeyDictionary[Controller, ByJob] = WeakKeyDictionary()
+
+
+class _Write(NamedTuple):
+    """A request that does not go through `apply_children`."""
+
+    verb: Literal["update", "delete"]
+    kind: str
+    key: ObjectKey
+    send: Callable[[], object]
 
 
 class _Failure(NamedTuple):
@@ -141,6 +151,8 @@ class JobReconciler(Generic[S]):
         self._kind, self._lifecycle, self._options, self._sink = kind, kind.lifecycle, options, sink
         self._recorder = manager.recorder(f"{kind.name.lower()}-controller")
         self._ended: dict[ObjectKey, dict[str, float]] = {}
+        self._terminating: dict[ObjectKey, dict[str, float]] = {}
+        self._evictions: dict[ObjectKey, Evictions] = {}
         self._failed: dict[ObjectKey, _Failure] = {}
         self._backoff = ItemExponentialFailureRateLimiter[ObjectKey](1.0, _RETRY_SECONDS, clock=manager.clock)
         self._clock = manager.clock
@@ -153,13 +165,13 @@ class JobReconciler(Generic[S]):
             self._report_invalid(seen, job, now, context)
             return None
         stored = self._snapshot(job, now, context)
-        snapshot = take_over(stored)
+        snapshot = lost_pods.set_aside(take_over(stored))
         self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(snapshot)})
         dry_run = partial(_dry_run, context)
         snapshot = rollouts.with_rollout(rollouts.with_admitted_cache(snapshot, dry_run), dry_run)
 
         plan = self._lifecycle.plan(snapshot)
-        by_kind = desired_children.children(plan.children, (snapshot if plan.adopt else stored).observed)
+        by_kind = desired_children.children(plan.children, (snapshot if plan.adopt else stored).observed, job)
         if plan.adopt:
             by_kind[POD] = {**by_kind[POD], **outdated_pods(stored, snapshot)}
         new = desired_children.new(by_kind, stored.observed)
@@ -167,7 +179,8 @@ class JobReconciler(Generic[S]):
             self._confirm(stored, context, starts_workers=any(kind in (POD, DEPLOYMENT) for kind, _ in new))
         desired = [child for each in (*by_kind.values(), snapshot.rollout.download_pods) for child in each.values()]
         children = context.apply_children(desired, check=False)
-        earlier, failure = self._failed.get(seen.key), self._write_others(job, plan, context)
+        earlier = self._failed.get(seen.key)
+        failure = self._send(seen.key, self._other_writes(snapshot, plan, context))
 
         absent = [(kind, name) for kind, name in new if children.get(kind, name) is None]
         self._report_created(seen, [child for child in new if child not in absent])
@@ -178,7 +191,9 @@ class JobReconciler(Generic[S]):
         if failure is not None and failure is not earlier:
             raise failure.write.error.with_traceback(None)  # raise the error, so that it is logged and counted
         retry = max(0.0, failure.due - self._clock.now()) if failure else None
-        waits = [wait for wait in (plan.requeue_after, snapshot.rollout.requeue_after, retry) if wait is not None]
+        timers = [plan.requeue_after, snapshot.rollout.requeue_after, retry]
+        timers += [snapshot.observed.evictions.requeue_after(), lost_pods.requeue_after(snapshot)]
+        waits = [wait for wait in timers if wait is not None]
         return Result(requeue_after=min(waits)) if waits else None
 
     def while_paused(self, obj: dict[str, Any], context: Context) -> None:
@@ -189,7 +204,7 @@ class JobReconciler(Generic[S]):
         # we keep sending the job to its nodes. But an edit made during the pause must not reach the nodes, so the job
         # is sent only if its current generation has already been reconciled.
         if isinstance(job, Job) and job.status.get("observedGeneration") == job.generation:
-            nodes = edge_nodes(take_over(self._snapshot(job, now, context)))
+            nodes = edge_nodes(lost_pods.set_aside(take_over(self._snapshot(job, now, context))))
             self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in nodes})
         pause = self._lifecycle.pause
         update_status(context, self._recorder, seen, lambda stored: pause(stored.get("conditions") or (), now))
@@ -197,6 +212,8 @@ class JobReconciler(Generic[S]):
     def forget(self, key: ObjectKey) -> None:
         """Drop the state kept for a deleted job, and withdraw the job from the edge nodes."""
         self._ended.pop(key, None)
+        self._terminating.pop(key, None)
+        self._evictions.pop(key, None)
         self._failed.pop(key, None)
         self._backoff.forget(key)
         self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
@@ -243,15 +260,33 @@ class JobReconciler(Generic[S]):
         downloads = {name: pod for name, pod in owned[POD].items() if is_download_pod(pod, job.kind)}
         owned[POD] = {name: pod for name, pod in owned[POD].items() if name not in downloads}
         of_workers = [pod for pod in pods if not is_download_pod(pod, job.kind)]
+        own = [pod for pod in of_workers if is_for(pod, job)]
         return Observed(
             owned,
             taken,
             download_pods=downloads,
-            pods=[pod for pod in of_workers if is_for(pod, job)],
+            pods=own,
             earlier=[pod for pod in of_workers if not is_for(pod, job) and may_run(pod)],
             known=frozenset(pod.uid for pod in pods),
             ended=self._ended[key],
+            terminating=self._time_terminations(key, of_workers),
+            evictions=self._count_evictions(job, own),
         )
+
+    def _time_terminations(self, job: ObjectKey, pods: Sequence[Object]) -> dict[str, float]:
+        """Return the seconds for which each of the terminating pods has been seen terminating, by UID."""
+        known, now = self._terminating.get(job, {}), self._clock.now()
+        self._terminating[job] = {pod.uid: known.get(pod.uid, now) for pod in pods if pod.deletion_timestamp}
+        return {uid: now - since for uid, since in self._terminating[job].items()}
+
+    def _count_evictions(self, job: Job[S], pods: Sequence[Object]) -> Evictions:
+        """Update the job's evictions, and record an event for each new eviction, because the evicted pod is deleted."""
+        before = self._evictions.get(job.object.key, Evictions())
+        after = self._evictions[job.object.key] = before.after(pods, job.kind, self._clock.now())
+        for slot, eviction in after.latest.items():
+            if eviction is not before.latest.get(slot):
+                self._recorder.event(job.object, "Warning", eviction.problem.reason, eviction.problem.message)
+        return after
 
     def _confirm(self, snapshot: JobSnapshot, context: Context, *, starts_workers: bool) -> None:
         """Compare the cached job and pods with the API server, and raise Cancelled if the caches are stale.
@@ -273,35 +308,49 @@ class JobReconciler(Generic[S]):
             if any(pod.uid not in snapshot.observed.known and may_run(pod) for pod in pods):
                 raise Cancelled("the cache lacks a pod of the job")
 
-    def _write_others(self, job: Job[S], plan: Plan, context: Context) -> _Failure | None:
-        """Write a Model's status or delete the expired job, as `plan` requires. Return the failure, if any.
+    def _other_writes(self, snapshot: JobSnapshot, plan: Plan, context: Context) -> list[_Write]:
+        """Return the writes to objects that are not children of the job, and to the specs of running pods."""
+        job, resource, writes = snapshot.job, context.client.resource, []
+        if plan.model_status is not None:
+            send = partial(resource(MODEL).patch, *plan.model_status, subresource="status")
+            writes.append(_Write("update", MODEL.kind, plan.model_status[0], send))
+        if plan.is_expired:
+            key = job.object.key
+            return [_Write("delete", job.kind, key, partial(resource(self._kind.resource).delete, key, uid=job.uid))]
+        for pod, patch in pod_upkeep.patches(snapshot):
+            writes.append(_Write("update", POD.kind, pod.key, partial(resource(POD).patch, pod.key, patch)))
+        for pod in pod_upkeep.evicted_pods_to_delete(snapshot):
+            writes.append(_Write("delete", POD.kind, pod.key, partial(resource(POD).delete, pod.key, uid=pod.uid)))
+        return writes
 
-        After a failure, the write is not retried until its backoff has elapsed, even if events cause more reconciles.
+    def _send(self, job: ObjectKey, writes: Sequence[_Write]) -> _Failure | None:
+        """Send the writes of a job, and return the first failure, if any.
+
+        After a failure, no write is retried until the backoff has elapsed, even if events cause more reconciles.
         """
-        key, last = job.object.key, self._failed.get(job.object.key)
-        if last is not None and self._clock.now() < last.due and (plan.model_status or plan.is_expired):
+        last, errors = self._failed.get(job), []
+        if last is not None and self._clock.now() < last.due and writes:
             return last
-        try:
-            # NotFoundError and ConflictError mean that the Model or the job was deleted or changed. They can be
-            # ignored, because the watch event for that change triggers another reconcile.
-            with suppress(NotFoundError, ConflictError):
-                if plan.model_status is not None:
-                    context.client.resource(MODEL).patch(*plan.model_status, subresource="status")
-                if plan.is_expired:
-                    context.client.resource(self._kind.resource).delete(key, uid=job.uid)
-        except InformersError as error:
-            # The error message is shown in the job's status, and may contain a request ID that differs each time. If
-            # the previous attempt failed with the same type of error, keep reporting the previous error, so that the
-            # status does not change with every retry.
-            first = last.write.error if last is not None and type(last.write.error) is type(error) else error
-            write = FailedWrite("delete", job.kind, key, first, persistent=last is not None)
-            if plan.model_status is not None:
-                write = replace(write, verb="update", kind=MODEL[1], key=plan.model_status[0])
-            self._failed[key] = _Failure(write, self._clock.now() + self._backoff.when(key))
-            return self._failed[key]
-        self._failed.pop(key, None)
-        self._backoff.forget(key)
-        return None
+        for write in writes:
+            try:
+                # NotFoundError and ConflictError mean that the object was deleted or changed. They can be ignored,
+                # because the watch event for that change triggers another reconcile.
+                with suppress(NotFoundError, ConflictError):
+                    write.send()
+            except InformersError as error:
+                errors.append((write, error))
+        if not errors:
+            self._failed.pop(job, None)
+            self._backoff.forget(job)
+            return None
+        # The error message is shown in the job's status, and may contain a request ID that differs each time. If the
+        # previous attempt failed with the same type of error, keep reporting the previous error, so that the status
+        # does not change with every retry.
+        write, first = errors[0]
+        reported = last.write.error if last is not None and type(last.write.error) is type(first) else first
+        failed = FailedWrite(write.verb, write.kind, write.key, reported, persistent=last is not None)
+        self._failed[job] = _Failure(failed, self._clock.now() + self._backoff.when(job))
+        return self._failed[job]
 
     def _report(self, snapshot: JobSnapshot, context: Context, *, is_done: bool) -> None:
         job, lifecycle = snapshot.job, self._lifecycle

@@ -10,7 +10,7 @@ release of the manager.
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TypeAlias
 
 from informers import GroupVersionKind, Object
@@ -19,41 +19,117 @@ from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.exclusive import lacks_room
 from pysedna.sedna.jobs.children.hub_downloads import has_other_commit
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.pod_state import PodState, may_run, pod_state
+from pysedna.sedna.jobs.children.pod_state import PodState, is_active, may_run, pod_state
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.children.workload import Children
+from pysedna.sedna.jobs.children.workload import Children, Workload
 from pysedna.sedna.jobs.reconcile.observed import Observed, name_taken
 
 ByName: TypeAlias = Mapping[str, Mapping[str, Any]]
 """Manifests and stored children of one kind, by name."""
 
 
-def pods(planned: ByName, live: Mapping[str, Object], observed: Observed, job: Job[Any]) -> ByName:
+def pods(
+    workloads: Iterable[Workload], planned: ByName, live: Mapping[str, Object], observed: Observed, job: Job[Any]
+) -> ByName:
     """Return the pods that are up to date and, once no old pod is left, the manifests of the missing pods.
 
     New pods are not created until the old pods have stopped. Old and new workers use the same Service address to reach
-    each other, so an old worker that is still running could connect to a new worker.
+    each other, so an old worker that is still running could connect to a new worker. A lost pod (see `lost_pods`) holds
+    up only the new pod on its own node.
+
+    :param planned: the manifests of those `workloads` that should have a pod now.
+    :param live: the existing pods that these workloads keep or replace.
     """
-    kept = {name: pod for name, pod in live.items() if name in planned and _is_current(pod, planned[name], job)}
-    has_old = len(kept) < len(live) or observed.earlier or any(_is_leaving(pod, job) for pod in kept.values())
-    return kept if has_old else {**planned, **kept}
+    due = [workload for workload in workloads if workload.name in planned]
+    kept = {
+        workload.name: pod
+        for workload in due
+        if (pod := live.get(workload.name)) is not None and _is_current(pod, planned[workload.name], job)
+        # An evicted pod stays until its replacement is due, so that users can see why the pod was evicted.
+        if pod_state(pod) is not PodState.EVICTED or observed.evictions.is_delayed(workload)
+    }
+    if len(kept) < len(live) or observed.earlier or any(_is_leaving(pod, job) for pod in kept.values()):
+        return kept
+    return {**{each.name: planned[each.name] for each in due if not observed.lost_beside(each, job)}, **kept}
 
 
-def deployments_of(planned: ByName, names: Container[str], observed: Observed, job: Job[Any]) -> ByName:
-    """Return the desired Deployments, given the `names` of the Deployments that the spec asks for.
+def deployments_of(workloads: Sequence[Workload], planned: ByName, observed: Observed, job: Job[Any]) -> ByName:
+    """Return the desired Deployments of a service's workers.
 
     An existing Deployment stays as it is if its manifest cannot be built at the moment.
     """
-    live = {name: found for name, found in observed.of(DEPLOYMENT).items() if name in names}
-    new = {name: manifest for name, manifest in planned.items() if not old_pods(manifest, observed, job)}
-    if any(name not in names and not found.deletion_timestamp for name, found in observed.of(DEPLOYMENT).items()):
-        # `apply_children` does not delete a Deployment if the API server rejects a new Deployment in the same call. An
-        # invalid new Deployment could thus keep an obsolete Deployment running forever. So only delete the obsolete
-        # Deployments now, and create the new Deployments in a later reconcile.
-        new = {}
-    return new | {
-        name: _updated(found, planned[name], observed, job) if name in planned else found
-        for name, found in live.items()
+    live, names = observed.of(DEPLOYMENT), {workload.name for workload in workloads}
+    # `apply_children` does not delete a Deployment if the API server rejects a new Deployment in the same call. An
+    # invalid new Deployment could thus keep an obsolete Deployment running forever. So only delete the obsolete
+    # Deployments now, and create the new Deployments in a later reconcile.
+    has_obsolete = any(name not in names and not found.deletion_timestamp for name, found in live.items())
+    desired: dict[str, Mapping[str, Any]] = {}
+    for workload in workloads:
+        found, manifest = live.get(workload.name), planned.get(workload.name)
+        if found is not None:
+            desired[workload.name] = found if manifest is None else _updated(found, manifest, observed, job)
+        elif manifest is not None and not has_obsolete and not old_pods(workload, observed, job):
+            desired[workload.name] = manifest
+    return with_holds(workloads, desired, observed, job)
+
+
+def with_holds(workloads: Sequence[Workload], desired: ByName, observed: Observed, job: Job[Any]) -> ByName:
+    """Return the Deployments, scaled to 0 while their workers must not start a pod, and otherwise scaled back."""
+    result = dict(desired)
+    for workload in (workload for workload in workloads if workload.name in desired):
+        deployment = desired[workload.name]
+        deployment = deployments.with_hold(deployment, is_held=_must_not_start(workload, deployment, observed, job))
+        # The Deployment controller does not notice that `pod_upkeep` has taken a lost pod out of the Deployment's
+        # selector. A changed annotation makes the controller look at the pods again.
+        lost = [pod for pod in observed.lost if labels.slot_of(pod.labels, job.kind) == workload.slot]
+        released = ",".join(pod.name for pod in lost if labels.APP not in pod.labels)
+        result[workload.name] = deployments.with_annotation(deployment, labels.LOST_PODS, released or None)
+    return result
+
+
+def _must_not_start(workload: Workload, deployment: Mapping[str, Any], observed: Observed, job: Job[Any]) -> bool:
+    """Return whether a Deployment must not create pods now. A Deployment with a running pod is never held up.
+
+    A pinned worker waits while its repeated evictions delay it. The scheduler moves any other worker to a healthy node.
+    A Deployment with the strategy Recreate waits for the old pods that its selector matches. We make it wait for the
+    worker's adopted pod too, and for the terminating pods of other workers of its type on its node.
+    """
+    adopted = adopted_pods(workload, observed, job)
+    if any(pod_state(pod) is PodState.RUNNING and pod not in adopted for pod in observed.pods_of(workload, job)):
+        return False
+    if workload.node and observed.evictions.is_delayed(workload):
+        return True
+    selector = deployment["spec"]["selector"]["matchLabels"]
+    others = [pod for pod in observed.stopping_beside(workload, job) if not selector.items() <= pod.labels.items()]
+    return deployments.is_recreated(deployment) and any(map(may_run, [*adopted, *others]))
+
+
+def adopted_pods(workload: Workload, observed: Observed, job: Job[Any]) -> list[Object]:
+    """Return the pods without a Deployment that Sedna's Global Manager has started for a worker of a service."""
+    return [pod for pod in observed.pods_of(workload, job) if labels.ADOPTED in pod.annotations]
+
+
+def pods_of_service(workloads: Sequence[Workload], planned: ByName, observed: Observed, job: Job[Any]) -> ByName:
+    """Return the adopted pods that a service still needs. A service has no other pods as children.
+
+    An adopted pod is replaced like an old pod of the worker's Deployment. With the strategy Recreate, the pod is
+    deleted as soon as the Deployment exists. Otherwise the pod serves until the Deployment is available.
+
+    :param planned: the manifests of the Deployments that can be applied now.
+    """
+
+    def is_replaced(workload: Workload) -> bool:
+        live = observed.of(DEPLOYMENT).get(workload.name)
+        if live is None or workload.name not in planned:
+            return False
+        return deployments.is_recreated(live) or deployments.is_available(live)
+
+    return {
+        pod.name: pod
+        for workload in workloads
+        if not is_replaced(workload)
+        for pod in adopted_pods(workload, observed, job)
+        if is_active(pod) and pod.name in observed.of(POD)
     }
 
 
@@ -68,28 +144,33 @@ def _updated(live: Object, manifest: Mapping[str, Any], observed: Observed, job:
     return {**body, "spec": {**body["spec"], "strategy": {"type": "Recreate"}}}
 
 
-def old_pods(manifest: Mapping[str, Any], observed: Observed, job: Job[Any]) -> list[Object]:
-    """Return the pods that must stop before the Deployment in `manifest` is created.
+def old_pods(workload: Workload, observed: Observed, job: Job[Any]) -> list[Object]:
+    """Return the pods that must stop before a worker's Deployment is created.
 
     A Deployment with the strategy Recreate stops its old pods before it starts new pods. But suppose that a user
     deletes the Deployment, and the controller creates another. The new Deployment does not own the pods of the deleted
     Deployment, and does not wait for them. So the controller delays creating the new Deployment until those pods have
     stopped. The same applies if the user deletes and recreates the whole Sedna service.
+
+    An adopted pod is an exception. It is stopped only after the API server has accepted its successor's Deployment.
     """
-    if not deployments.is_recreated(manifest) or manifest["metadata"]["name"] in observed.of(DEPLOYMENT):
+    if workload.kind != DEPLOYMENT or workload.name in observed.of(DEPLOYMENT) or not workload.is_recreated(job):
         return []
-    worker = labels.worker_of(manifest["metadata"]["labels"], job.kind)
-    found = (*observed.earlier, *observed.pods)
-    return [pod for pod in found if labels.worker_of(pod.labels, job.kind) == worker and may_run(pod)]
+    found = [*observed.earlier, *(pod for pod in observed.pods if labels.ADOPTED not in pod.annotations)]
+    same = [pod for pod in found if labels.slot_of(pod.labels, job.kind) == workload.slot and may_run(pod)]
+    return [*same, *observed.lost_beside(workload, job)]
 
 
-def children(planned: Children, observed: Observed) -> dict[GroupVersionKind, ByName]:
+def children(planned: Children, observed: Observed, job: Job[Any]) -> dict[GroupVersionKind, ByName]:
     """Return all desired children: the children in the job's `Plan`, and the existing children that are kept.
 
     If `planned` has no entry for a kind, the existing children of that kind are kept. Existing Services are always
-    kept. A planned child is skipped if another object already has its name.
+    kept. A Service from Sedna 0.6 also keeps its selector, because the pods of that version lack our labels. A planned
+    child is skipped if another object already has its name.
     """
-    desired = {**observed.owned, **planned, SERVICE: {**observed.of(SERVICE), **planned.get(SERVICE, {})}}
+    services = observed.of(SERVICE)
+    inherited = {name: service for name, service in services.items() if labels.has_old_labels(service.labels, job)}
+    desired = {**observed.owned, **planned, SERVICE: {**services, **planned.get(SERVICE, {}), **inherited}}
     return {
         kind: {name: child for name, child in desired[kind].items() if (kind, name) not in observed.taken}
         for kind in (SERVICE, DEPLOYMENT, AUTOSCALER, POD)
@@ -133,7 +214,7 @@ def _is_current(pod: Object, manifest: Mapping[str, Any], job: Job[Any]) -> bool
     """Return whether a pod can be kept.
 
     A pod is kept if it has the same spec hash as `manifest`, and does not use another commit of a model from a hub. The
-    pod must have the labels by which its Service selects it. A pod that has ended because of an eviction is not kept.
+    pod must have the labels by which its Service selects it. A pod that is about to be deleted is not kept.
     """
     return (
         labels.spec_hash_of(pod, job.kind) == _hash(manifest, job)

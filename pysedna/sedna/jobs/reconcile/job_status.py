@@ -2,7 +2,8 @@
 
 The job is complete when all workers that must succeed have succeeded. The job has failed when the pod of a worker has
 failed and there are no retries left. With the default restart policy (OnFailure), a crash only restarts the container
-and does not fail the pod. Pods that are being deleted and pods of an older spec do not count, whatever their phase.
+and does not fail the pod. Evicted pods, pods that are being deleted and pods of an older spec do not count, whatever
+their phase.
 
 A pod that has failed is kept for its logs, and the pod of the worker's next attempt gets a new name. Because failed
 pods are kept, the failures can be counted from the existing pods at any time, and no count is lost when the manager
@@ -49,12 +50,10 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     report,
     set_condition,
 )
+from pysedna.sedna.jobs.reconcile.evictions import FIRST_DELAY, MAX_DELAY
 from pysedna.sedna.jobs.reconcile.inputs import away_from_dataset, downloaded_models
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from workqueue.rate_limiters import exponential_delay
-
-FIRST_DELAY = 10.0  # seconds; the same initial backoff as between the failed pods of a Kubernetes Job
-MAX_DELAY = 360.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +108,7 @@ def attempts(job: Job[Any], workloads: Sequence[Workload], observed: Observed, r
         attempt = 0 if newest is None else names.attempt_of(newest.name, first)
         if newest is not None and pod_state(newest) is PodState.FAILED and count <= retries:
             attempt += 1
+        attempt = max(attempt, names.attempt_of(workload.name, first))  # a lost pod may hold an attempt's name
         name = names.pod_name(job.name, worker.type, worker.index or 0, attempt) if attempt else workload.name
         current.append(replace(workload, name=name))
         past += [pod for pod in tries if pod.name != name and pod_state(pod) is PodState.FAILED]
@@ -155,7 +155,7 @@ class Progress:
             for workload in self.workloads
             if workload.name in self.pods
             and labels.spec_hash_of(self.pods[workload.name], job.kind) == workload.spec_hash
-            and states[workload.name] is not PodState.STOPPING
+            and states[workload.name] not in (PodState.STOPPING, PodState.EVICTED)
         }
         self.active = sum(1 for pod in self.pods.values() if is_active(pod))
         self.missing = [workload.name for workload in self.workloads if workload.name not in current]
@@ -167,9 +167,12 @@ class Progress:
         self.succeeded = [name for name in current if states[name] is PodState.SUCCEEDED]
         failed = [pod for name, pod in current.items() if states[name] is PodState.FAILED]
         soon = {*self.missing[:free], *(name for name in current if states[name] is PodState.WAITING)}
-        self.starting = [workload.name for workload in self.workloads if workload.name in soon]
+        starting = [workload for workload in self.workloads if workload.name in soon]
+        self.starting = [workload.name for workload in starting]
         self.blockers = [blocker for pod in current.values() if (blocker := pod_problem(pod)) is not None]
+        self.blockers += filter(None, map(observed.evictions.problem, starting))
         self.waits = [lingering_message(pod) for name, pod in self.pods.items() if states[name] is PodState.STOPPING]
+        self.waits += [lingering_message(pod) for workload in starting for pod in observed.lost_beside(workload, job)]
         self.waits += [detail for pod in current.values() if (detail := pending_message(pod))]
         self.waits += [f"{failure_message(pod)} and is tried again" for pod in tries.past[-1:] if self.missing]
         decisive = {workload.name for workload in self.workloads if workload.worker.must_succeed}

@@ -138,11 +138,12 @@ class RunsToCompletion(Lifecycle):
         manifests = {**manifests, POD: {name: pod for name, pod in manifests[POD].items() if name not in later}}
         past = {name: pod for name, pod in observed.of(POD).items() if name not in progress.pods}
         old = old_workers(observed.earlier) if progress.missing else []
+        pods = desired_children.pods(progress.workloads, manifests[POD], progress.pods, observed, job)
         waits = [wait for wait in (progress.delay if progress.missing else None, progress.left) if wait]
         return Plan(
             {
                 SERVICE: manifests[SERVICE],
-                POD: {**past, **desired_children.pods(manifests[POD], progress.pods, observed, job)},
+                POD: {**past, **pods},
             },
             combine([*old, *names_taken(manifests, observed, job)]),
             min(waits, default=None),
@@ -181,7 +182,8 @@ class KeepsRunning(Lifecycle):
     def plan(self, snapshot: JobSnapshot) -> Plan:
         job, workloads, observed = snapshot.job, snapshot.workloads, snapshot.observed
         if snapshot.problem is not None:
-            return Plan(problem=snapshot.problem)
+            existing = desired_children.with_holds(workloads, observed.of(DEPLOYMENT), observed, job)
+            return Plan({DEPLOYMENT: existing}, snapshot.problem)
         manifests, problems = snapshot.manifests(workloads)
         waiting = [
             Problem(problem.reason, f"{workload.worker.type} worker: {problem.message}")
@@ -189,15 +191,15 @@ class KeepsRunning(Lifecycle):
             if (problem := problems.get(workload.name)) is not None
             if workload.name in snapshot.rollout.held or not _is_current(workload, observed, job)
         ]
-        old = [pod for manifest in manifests[DEPLOYMENT].values() for pod in old_pods(manifest, observed, job)]
+        planned = manifests[DEPLOYMENT]
+        old = [pod for each in workloads if each.name in planned for pod in old_pods(each, observed, job)]
         unserved = no_autoscaling(() if AUTOSCALER in observed.owned else manifests[AUTOSCALER])
         problem = combine([*waiting, *old_workers(old), *names_taken(manifests, observed, job), unserved])
-        desired = desired_children.deployments_of(
-            manifests[DEPLOYMENT], {workload.name for workload in workloads}, observed, job
-        )
-        kept = {name: pod for name, pod in observed.of(POD).items() if name in problems}
-        adopted = {**kept, **desired_children.pods(manifests[POD], observed.of(POD), observed, job)}
-        return Plan({**manifests, DEPLOYMENT: desired, POD: adopted}, problem)
+        desired = {
+            DEPLOYMENT: desired_children.deployments_of(workloads, planned, observed, job),
+            POD: desired_children.pods_of_service(workloads, planned, observed, job),
+        }
+        return Plan({**manifests, **desired}, problem)
 
     def status(self, snapshot: JobSnapshot) -> StatusChange:
         return service_status.status(snapshot)

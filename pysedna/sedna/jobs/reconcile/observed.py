@@ -14,10 +14,12 @@ from informers import GroupVersionKind, Object
 from informers.kinds import POD
 from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.pod_state import lingering_message, node_name
+from pysedna.sedna.jobs.children.pinning import node_names
+from pysedna.sedna.jobs.children.pod_state import lingering_message, may_run, node_name
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import Children, Workload, manifests
+from pysedna.sedna.jobs.reconcile.evictions import Evictions
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,9 +32,13 @@ class Observed:
     - `download_pods`: the pods that only download the new model of a worker (see `rollouts`), by name. These pods are
       in neither `owned` nor `pods`.
     - `earlier`: pods that may still be running for an earlier job of the same name.
+    - `lost`: the pods that should have finished terminating by now (see `lost_pods`). These pods are in none of the
+      fields above.
+    - `evictions`: how often the nodes have recently stopped the job's workers.
     - `known`: the UIDs of all pods that are labeled with the job's name.
     - `ended`: for each pod UID, the Unix time at which this manager first saw that the pod had ended. We do not use the
       timestamps in the pod's status, because they come from the clock of the pod's node.
+    - `terminating`: for each pod UID, the seconds for which this manager has seen the pod terminating.
     """
 
     owned: Mapping[GroupVersionKind, Mapping[str, Object]] = field(default_factory=dict)
@@ -42,6 +48,9 @@ class Observed:
     known: Set[str] = frozenset()
     ended: Mapping[str, float] = field(default_factory=dict)
     download_pods: Mapping[str, Object] = field(default_factory=dict)
+    terminating: Mapping[str, float] = field(default_factory=dict)
+    lost: Sequence[Object] = ()
+    evictions: Evictions = field(default_factory=Evictions)
 
     def of(self, kind: GroupVersionKind) -> Mapping[str, Object]:
         """Return the job's children of one kind, by name."""
@@ -52,9 +61,21 @@ class Observed:
         if workload.kind == POD:
             pod = self.of(POD).get(workload.name)
             return [pod] if pod is not None else []
-        worker, kind = workload.worker, job.kind
-        index = None if worker.index is None else str(worker.index)
-        return [pod for pod in self.pods if labels.worker_of(pod.labels, kind) == (worker.type, index)]
+        return [pod for pod in self.pods if labels.slot_of(pod.labels, job.kind) == workload.slot]
+
+    def lost_beside(self, workload: Workload, job: Job[Any]) -> list[Object]:
+        """Return the lost pods that block a worker, because they have its type and may still run on its node."""
+        return [pod for pod in self.lost if _is_beside(pod, workload, job)]
+
+    def stopping_beside(self, workload: Workload, job: Job[Any]) -> list[Object]:
+        """Return the result of `lost_beside`, and the terminating pods that it will include if they get lost."""
+        pods = (*self.lost, *(pod for pod in self.pods if pod.deletion_timestamp is not None))
+        return [pod for pod in pods if _is_beside(pod, workload, job)]
+
+
+def _is_beside(pod: Object, workload: Workload, job: Job[Any]) -> bool:
+    has_its_type = labels.slot_of(pod.labels, job.kind)[0] == workload.worker.type
+    return has_its_type and workload.node in node_names(pod) and may_run(pod)
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +84,7 @@ class Rollout:
 
     :param held: the pods and Deployments that must stay unchanged for now. Each name maps to the reason for the wait.
     :param download_pods: the desired pods that download the new models, by name.
-    :param requeue_after: the seconds until a failed download pod, or a rejected dry run, is tried again.
+    :param requeue_after: the seconds until a failed download pod, or a failed dry run, is tried again.
     """
 
     held: Mapping[str, Problem] = field(default_factory=dict)
@@ -112,7 +133,7 @@ class JobSnapshot:
 def is_for(child: Object, job: Job[Any]) -> bool:
     """Return whether an object was created for this job, and not for an earlier job of the same name."""
     owned = child.controller is not None and child.controller.uid == job.uid
-    return owned or child.labels.get(labels.uid_label(job.kind)) == job.uid
+    return owned or labels.job_of(child.labels, job.kind)[1] == job.uid
 
 
 def old_workers(pods: Sequence[Object]) -> list[Problem]:

@@ -38,6 +38,7 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     report,
     set_condition,
 )
+from pysedna.sedna.jobs.reconcile.desired_children import adopted_pods
 from pysedna.sedna.jobs.reconcile.inputs import downloaded_models
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
@@ -84,12 +85,15 @@ def _state(job: Job[Any], workload: Workload, observed: Observed, is_held: bool)
     worker = workload.worker.type
     if workload.kind == POD:  # the worker is a pod without a Deployment, adopted from Sedna's Global Manager
         return _state_of_pod(job, workload, observed.of(POD)[workload.name])
-    found = observed.of(DEPLOYMENT).get(workload.name)
+    found, pods = observed.of(DEPLOYMENT).get(workload.name), observed.pods_of(workload, job)
+    adopted = [pod for pod in adopted_pods(workload, observed, job) if pod_state(pod) is PodState.RUNNING]
+    old_worker_serves = adopted or (is_held and found is not None and deployments.is_available(found))
+    waits = [f"the old {worker} worker still serves"] if old_worker_serves else []
     if found is None:
-        return _State(worker)
-    pods = observed.pods_of(workload, job)
+        return _State(worker, waits=waits)
+    waits += _waits(found, [*{pod.uid: pod for pod in (*pods, *observed.stopping_beside(workload, job))}.values()])
     if found.deletion_timestamp is not None:
-        return _State(worker, waits=_waits(found, pods))
+        return _State(worker, waits=waits)
     digest = deployments.template_hash(found, job.kind)
     # The spec hash of a pod is empty if its Deployment was adopted from Sedna's Global Manager.
     blockers = [
@@ -100,9 +104,10 @@ def _state(job: Job[Any], workload: Workload, observed: Observed, is_held: bool)
     stuck = deployments.rollout_problem(found)
     if stuck is not None:
         blockers.append(stuck)
-    active = digest == workload.spec_hash and deployments.is_available(found) and not blockers
-    serves = [f"the old {worker} worker still serves"] if is_held and deployments.is_available(found) else []
-    return _State(worker, active, [*serves, *_waits(found, pods)], combine(blockers))
+    is_available = deployments.is_available(found)
+    if not is_available and (evicted := observed.evictions.problem(workload)) is not None:
+        blockers.append(evicted)
+    return _State(worker, digest == workload.spec_hash and is_available and not blockers, waits, combine(blockers))
 
 
 def _state_of_pod(job: Job[Any], workload: Workload, pod: Object) -> _State:
@@ -113,7 +118,7 @@ def _state_of_pod(job: Job[Any], workload: Workload, pod: Object) -> _State:
 
 def _waits(found: Object, pods: Sequence[Object]) -> list[str]:
     """Return messages that say what an unavailable worker is waiting for, as far as that is known."""
-    if deployments.replicas(found) == 0:
+    if deployments.replicas(found) == 0 and not deployments.is_held(found):
         return [f"Deployment {found.name} is scaled to 0"]
     waits = [detail for pod in pods if (detail := pending_message(pod))]
     if found.deletion_timestamp is not None or deployments.is_recreated(found):

@@ -1,10 +1,13 @@
 """Adopts the workers that Sedna's Global Manager has created, without restarting them. Does no I/O.
 
-We call the pods and Deployments that Sedna's Global Manager has created *inherited*. They are already owned by the job,
-but they lack our spec hash label, and the pods have random names and no label with the worker's index. Each inherited
-object is matched once with a worker of the spec, and the match is recorded in the object's labels and annotations. From
-then on, the object is treated like any other child. An adopted pod keeps its random name. When that pod is gone, its
-replacement gets the name that we normally give to the worker.
+We call the pods and Deployments that Sedna's Global Manager has created *inherited*. Their controller reference has the
+job's UID, but they lack our spec hash label, and most of them have random names. Each inherited object is matched once
+with a worker of the spec, and the match is recorded in the object's labels and annotations. From then on, the object is
+treated like any other child. An adopted object keeps its random name. When that object is gone, its replacement gets
+the name that we normally give to the worker.
+
+Sedna 0.6 and earlier versions use other label keys for two kinds of services. The selectors of such a service's
+Deployments are immutable, so the service keeps these labels on all its later pods, in addition to our labels.
 
 The API server, admission webhooks and Sedna's Global Manager all add fields to a pod. So when a pod is compared with a
 worker, only the fields that the worker sets are compared.
@@ -12,7 +15,6 @@ worker, only the fields that the worker sets are compared.
 
 from __future__ import annotations
 
-import posixpath
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
@@ -20,16 +22,22 @@ from typing import Any
 from informers import Object
 from informers.kinds import DEPLOYMENT, POD
 from informers.objects import exact_quantity, unix_time
-from pysedna.sedna.api import Model
 from pysedna.sedna.jobs.children import deployments, labels
+from pysedna.sedna.jobs.children.inherited_models import changed_models, variables_of
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import is_active
+from pysedna.sedna.jobs.children.pods import with_defaults
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.children.workload import Workload
-from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
+from pysedna.sedna.jobs.reconcile.inputs import models_hash
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
-_OUTDATED = "outdated"  # the placeholder spec hash for an adopted pod that runs an earlier spec
+# The spec hash of an adopted worker that runs an earlier spec or Model. The part after the "-" differs from the hash of
+# any Models (see `models_hash`), so the model of the worker's successor is downloaded before the worker is stopped.
+_OUTDATED = "outdated-worker"
+# Sedna 0.6 puts this worker on the host network, where the worker reaches its local controller at localhost.
+_ON_HOST_NETWORK = ("JointInferenceService", "edge")
 # The environment variables that this manager and Sedna's Global Manager derive from a job's spec in the same way.
 _SPEC_VARIABLES = ("DATASET_NAME", "MODEL_NAME", "PARTICIPANTS_COUNT", "TRANSMITTER", "HEM_NAME", "KAFKA_ENABLED")
 _ORDERED = ("command", "args")
@@ -43,16 +51,17 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
     `apply_children` writes them to the API server later. The rest of the reconcile uses the in-memory objects, so it
     keeps the adopted workers even if that write fails.
     """
-    job, workloads, found, observed = snapshot.job, snapshot.workloads, snapshot.references, snapshot.observed
+    job, found, observed = snapshot.job, snapshot.references, snapshot.observed
     pods, live = dict(observed.of(POD)), dict(observed.of(DEPLOYMENT))
+    workloads = [_with_deployment_name(workload, live, job) for workload in snapshot.workloads]
+    if _comes_from_sedna_0_6(observed, job):
+        workloads = [_as_in_sedna_0_6(workload, job) for workload in workloads]
     for workload in workloads:
         deployment = live.get(workload.name)
-        if deployment is None or deployment.deletion_timestamp is not None or not _is_inherited(deployment, job):
-            continue
-        if _is_current(job, workload, deployment.to_dict()["spec"]["template"]["spec"], found):
-            manifest = deployments.adopt(
-                deployment, job, spec_hash=workload.spec_hash, recreate=workload.is_recreated(job)
-            )
+        if deployment is not None and deployment.deletion_timestamp is None and _is_inherited(deployment, job):
+            is_current = _is_current(job, workload, deployment.to_dict()["spec"]["template"]["spec"], found)
+            digest = workload.spec_hash if is_current else _OUTDATED
+            manifest = deployments.adopt(deployment, job, spec_hash=digest, recreate=workload.is_recreated(job))
             live[workload.name] = Object.from_dict(manifest)
 
     pairs = _match(job, [workload for workload in workloads if workload.name not in live], pods, found)
@@ -62,8 +71,8 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
         workload.spec_hash for workload, pod in pairs if not _is_current(job, workload, pod.to_dict()["spec"], found)
     }
     for workload, pod in pairs:
-        digest = _OUTDATED if workload.spec_hash in outdated else workload.spec_hash
-        added = {labels.index_label(job.kind): _slot(workload)[1], labels.hash_label(job.kind): digest}
+        digest, worker = _OUTDATED if workload.spec_hash in outdated else workload.spec_hash, workload.worker
+        added = {**labels.selector(job, worker.type, worker.index or 0), labels.hash_label(job.kind): digest}
         metadata = {
             "labels": {**pod.labels, **added},
             "annotations": {**pod.annotations, labels.GENERATION: str(job.generation), labels.ADOPTED: digest},
@@ -71,16 +80,17 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
         body = pod.to_dict()
         pods[pod.name] = Object.from_dict({**body, "metadata": {**body["metadata"], **metadata}})
 
-    adopted = {
-        labels.worker_of(pod.labels, job.kind): pod for pod in pods.values() if labels.ADOPTED in pod.annotations
-    }
+    adopted = {labels.slot_of(pod.labels, job.kind): pod for pod in pods.values() if labels.ADOPTED in pod.annotations}
     return replace(
         snapshot,
-        workloads=[_stand_in(workload, adopted.get(_slot(workload))) for workload in workloads],
+        workloads=[
+            workload if workload.name in live else _stand_in(workload, adopted.get(workload.slot), job)
+            for workload in workloads
+        ],
         observed=replace(
             observed,
             owned={**observed.owned, POD: pods, DEPLOYMENT: live},
-            pods=[pods.get(pod.name, pod) for pod in observed.pods],
+            pods=[*({pod.name: pod for pod in observed.pods} | pods).values()],
         ),
     )
 
@@ -108,7 +118,7 @@ def _match(
     Among equally similar pods, active pods are preferred, and then newer pods. Sedna's Global Manager does not clean up
     duplicate pods or the pods of past rounds. Such leftover pods are not paired with a worker, so they are deleted.
     """
-    inherited = [pod for pod in pods.values() if _is_inherited(pod, job) and pod["metadata"].get("generateName")]
+    inherited = [pod for pod in pods.values() if _is_inherited(pod, job)]
     specs = {pod.name: pod.to_dict()["spec"] for pod in inherited}
     filled = {labels.worker_of(pod.labels, job.kind) for pod in pods.values()}
 
@@ -121,23 +131,55 @@ def _match(
         (workload, pod)
         for pod in inherited
         for workload in workloads
-        if labels.is_selected(pod, job, workload.worker.type)
+        if pod["metadata"].get("generateName") == f"{job.name}-{workload.worker.type}-"
     ]
     pairs: dict[str, tuple[Workload, Object]] = {}
     for workload, pod in sorted(candidates, key=rank):
-        if pod.name not in pairs and _slot(workload) not in filled:
-            filled.add(_slot(workload))
+        if pod.name not in pairs and workload.slot not in filled:
+            filled.add(workload.slot)
             pairs[pod.name] = workload, pod
     return list(pairs.values())
 
 
-def _stand_in(workload: Workload, pod: Object | None) -> Workload:
-    """Return the workload with its kind and name changed to match `pod`, the pod that was adopted for the workload.
+def _with_deployment_name(workload: Workload, live: Mapping[str, Object], job: Job[Any]) -> Workload:
+    """Return the workload with the name of the worker's Deployment, if that name has a random suffix.
 
-    The workload is returned unchanged if `pod` is None. It is also unchanged if it belongs to a Sedna service and `pod`
-    has ended, so that a Deployment replaces the pod.
+    Sedna 0.6 generates such names, and sometimes creates a Deployment twice. The newest Deployment is kept.
     """
-    if pod is None or (workload.kind == DEPLOYMENT and not is_active(pod)):
+    if workload.name in live:
+        return workload
+    found = [each for each in live.values() if each.metadata.get("generateName") == f"{workload.name}-"]
+    newest = max(found, key=lambda each: (str(each.creation_timestamp), each.name), default=None)
+    return workload if newest is None else replace(workload, name=newest.name)
+
+
+def _comes_from_sedna_0_6(observed: Observed, job: Job[Any]) -> bool:
+    children = [*observed.pods, *(child for each in observed.owned.values() for child in each.values())]
+    templates = [deployment["spec"]["template"]["metadata"] for deployment in observed.of(DEPLOYMENT).values()]
+    found = [*(child.labels for child in children), *(metadata.get("labels") or {} for metadata in templates)]
+    return any(labels.has_old_labels(each, job) for each in found)
+
+
+def _as_in_sedna_0_6(workload: Workload, job: Job[Any]) -> Workload:
+    """Return the workload with the labels and the network that Sedna 0.6 gives to the worker's pods."""
+    template, worker_type = workload.template, workload.worker.type
+    if (job.kind, worker_type) == _ON_HOST_NETWORK and template["spec"].get("hostNetwork") is None:
+        template = with_defaults(template, host_network=True)
+    metadata = template.get("metadata") or {}
+    own_labels = {**(metadata.get("labels") or {}), **labels.old_selector(job, worker_type)}
+    return replace(workload, template={**template, "metadata": {**metadata, "labels": own_labels}})
+
+
+def _stand_in(workload: Workload, pod: Object | None, job: Job[Any]) -> Workload:
+    """Return the workload with its kind and name changed to match `pod`, the pod that was adopted for the worker.
+
+    The workload is returned unchanged if `pod` is None. The workload of a Sedna service is also unchanged if the worker
+    needs its Deployment now: because the pod has ended or is outdated, or because the worker has an autoscaler.
+    """
+    if pod is None:
+        return workload
+    is_current = is_active(pod) and labels.spec_hash_of(pod, job.kind) == workload.spec_hash
+    if workload.kind == DEPLOYMENT and not (is_current and workload.worker.autoscaling is None):
         return workload
     return replace(workload, kind=POD, name=pod.name)
 
@@ -147,33 +189,25 @@ def _is_inherited(child: Object, job: Job[Any]) -> bool:
 
 
 def _is_current(job: Job[Any], workload: Workload, pod_spec: Mapping[str, Any], found: ResolvedReferences) -> bool:
-    """Return whether a pod or Deployment from Sedna's Global Manager matches the job's current spec.
+    """Return whether a pod or Deployment from Sedna's Global Manager matches the job's spec and Models.
 
     If the job was never edited, the child was created from the current spec, and any difference must come from an
-    admission webhook. In that case the child is not compared with the spec.
+    admission webhook. In that case the child is not compared with the spec. A Model may have been edited nevertheless,
+    so a worker that serves Models is always compared with the Models.
     """
-    return workload.worker.adoptable and (job.generation == 1 or not drift(workload.worker, pod_spec, found))
-
-
-def _slot(workload: Workload) -> tuple[str, str]:
-    return workload.worker.type, str(workload.worker.index or 0)
+    worker = workload.worker
+    if not worker.adoptable or (models_hash(workload.spec_hash) and changed_models(worker, pod_spec, found)):
+        return False
+    return job.generation == 1 or not drift(worker, pod_spec, found)
 
 
 def drift(worker: Worker, pod_spec: Mapping[str, Any], found: ResolvedReferences) -> int:
     """Return how many of the values that `worker` sets are missing or different in `pod_spec`."""
     # Ignore `dnsPolicy`, because Sedna's Global Manager overrides the DNS policy of some workers.
     count = _differences({**worker.template["spec"], "dnsPolicy": None}, pod_spec)
-    live: dict[str, str] = {
-        variable["name"]: variable.get("value", "")
-        for container in pod_spec["containers"]
-        for variable in container.get("env") or ()
-    }
+    live = variables_of(pod_spec)
     count += sum(live.get(name) != value for name, value in worker.environment.items() if name in _SPEC_VARIABLES)
-    for source in worker.inputs:
-        model = found.models.get(source.model or "")
-        if source.url is None and isinstance(model, Model) and source.variable in live:
-            count += posixpath.normpath(model.spec.url.partition("?")[0].split("://")[-1]) not in live[source.variable]
-    return count
+    return count + len(changed_models(worker, pod_spec, found))
 
 
 def _differences(desired: Any, live: Any, *, quantity: bool = False) -> int:

@@ -1,0 +1,98 @@
+"""Counts how often nodes have stopped the pods of each worker, and delays the replacements. Does no I/O.
+
+A node stops a pod when the node shuts down or runs short of a resource, and rejects a new pod for the same reasons. We
+call all of these *evictions* (see `PodState.EVICTED`). An eviction is no failure of the worker, so the pod is replaced.
+But a worker that is pinned to its node bypasses the scheduler, and its replacement may be evicted at once, many times
+per second. So only the first replacement is immediate. The delay before each further replacement doubles.
+
+The counts are kept in the manager's memory. After a restart of the manager, the delays start again from zero.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence, Set
+from dataclasses import dataclass, field
+
+from informers import Object
+from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.children.labels import Slot
+from pysedna.sedna.jobs.children.pod_state import PodState, eviction_message, pod_state
+from pysedna.sedna.jobs.children.problems import EVICTED, Problem
+from pysedna.sedna.jobs.children.workload import Workload
+from workqueue.rate_limiters import exponential_delay
+
+FIRST_DELAY = 10.0  # seconds; the same initial backoff as between the failed pods of a Kubernetes Job
+MAX_DELAY = 360.0
+FORGET_SECONDS = 600.0  # as the kubelet forgets the crashes of a container that has run for this long
+
+
+@dataclass(frozen=True, slots=True)
+class Eviction:
+    """The latest eviction of a worker.
+
+    :param count: the number of evictions in a row, including this eviction.
+    :param seen: the time on the manager's clock at which the eviction was first seen.
+    :param spec_hash: the spec hash of the evicted pod. An edit of the worker may remove the cause of the evictions, so
+        the count applies only to pods with this hash.
+    """
+
+    count: int
+    seen: float
+    spec_hash: str
+    message: str
+
+    @property
+    def delay(self) -> float:
+        """The seconds between the eviction and the replacement of the pod."""
+        return exponential_delay(FIRST_DELAY, self.count - 2, MAX_DELAY) if self.count > 1 else 0.0
+
+    @property
+    def problem(self) -> Problem:
+        """What the status and the events say about the eviction."""
+        repeated = f"the worker was stopped {self.count} times in a row, so it is replaced after {self.delay:g} s"
+        return Problem(EVICTED, f"{self.message}; {repeated if self.delay else 'it is replaced'}")
+
+
+@dataclass(frozen=True, slots=True)
+class Evictions:
+    """The recent evictions of one job's workers at the time `now`. `known` has the UIDs of the evicted pods."""
+
+    now: float = 0.0
+    latest: Mapping[Slot, Eviction] = field(default_factory=dict)
+    known: Set[str] = frozenset()
+
+    def after(self, pods: Sequence[Object], kind: str, now: float) -> Evictions:
+        """Return the evictions, updated with the job's current pods. `kind` is the kind of the job."""
+        latest = {slot: each for slot, each in self.latest.items() if now < each.seen + each.delay + FORGET_SECONDS}
+        running = {labels.slot_of(pod.labels, kind) for pod in pods if pod_state(pod) is PodState.RUNNING}
+        evicted = [pod for pod in pods if pod_state(pod) is PodState.EVICTED]
+        for pod in evicted:
+            slot, spec_hash = labels.slot_of(pod.labels, kind), labels.spec_hash_of(pod, kind)
+            last = latest[slot] if slot in latest and latest[slot].spec_hash == spec_hash else None
+            # A ReplicaSet may create several pods before we can stop it. These pods count as a single eviction.
+            is_same_eviction = last is not None and now < last.seen + last.delay
+            if pod.uid not in self.known and slot not in running and not is_same_eviction:
+                latest[slot] = Eviction(last.count + 1 if last else 1, now, spec_hash, eviction_message(pod))
+        return Evictions(now, latest, {pod.uid for pod in evicted})
+
+    def problem(self, workload: Workload) -> Problem | None:
+        """Return the problem to report while a worker does not run, if the worker was evicted repeatedly."""
+        found = self._of(workload)
+        return found.problem if found is not None and found.delay else None
+
+    def is_delayed(self, workload: Workload) -> bool:
+        """Return whether the replacement of a worker's evicted pod has to wait."""
+        found = self._of(workload)
+        return found is not None and self._seconds_left(found) > 0
+
+    def requeue_after(self) -> float | None:
+        """Return the seconds until the next delay ends, or None if no replacement waits."""
+        return min((left for each in self.latest.values() if (left := self._seconds_left(each)) > 0), default=None)
+
+    def _seconds_left(self, eviction: Eviction) -> float:
+        return eviction.seen + eviction.delay - self.now
+
+    def _of(self, workload: Workload) -> Eviction | None:
+        found = self.latest.get(workload.slot)
+        # The pods of a Deployment that was adopted from Sedna's Global Manager have no spec hash.
+        return found if found is not None and found.spec_hash in (workload.spec_hash, "") else None
