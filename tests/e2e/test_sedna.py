@@ -55,14 +55,18 @@ def example_on_one_node() -> list[dict[str, Any]]:
     return [model, *datasets, job]
 
 
-def start_job(node: Node, name: str, **trainer: Any) -> None:
-    """Start a federated job whose aggregator and only trainer are hogs. `trainer` has fields of its container."""
+def start_job(node: Node, name: str, tolerations: list[Any] | None = None, **trainer: Any) -> None:
+    """Start a federated job whose aggregator and only trainer are hogs. `trainer` has fields of its container.
+
+    :param tolerations: replaces the tolerations of a hog, which tolerates every taint.
+    """
 
     def sedna(kind: str, **spec: Any) -> dict[str, Any]:
         return {"apiVersion": "sedna.io/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec}
 
     def template(hog: str, **container: Any) -> dict[str, Any]:
-        return {"spec": pod_spec(hog, **container) | {"nodeName": "cloud"}}
+        spec = pod_spec(hog, **container) | {"nodeName": "cloud"}
+        return {"spec": spec if tolerations is None else spec | {"tolerations": tolerations}}
 
     aggregator = template("aggregator", resources={"requests": {"memory": "50Mi"}})  # so that it is evicted last
     node.apply(
@@ -74,6 +78,12 @@ def start_job(node: Node, name: str, **trainer: Any) -> None:
             trainingWorkers=[{"dataset": {"name": name}, "template": template("trainer", **trainer)}],
         ),
     )
+
+
+def containers(node: Node) -> dict[str, str]:
+    """Return the ID of the container of each running pod, by the name of the pod."""
+    running = (pod for pod in node.pods("default") if pod["status"]["phase"] == "Running")
+    return {pod["metadata"]["name"]: pod["status"]["containerStatuses"][0]["containerID"] for pod in running}
 
 
 def job_status(node: Node, name: str) -> dict[str, Any]:
@@ -123,15 +133,41 @@ def test_a_job_is_not_training_while_its_trainer_keeps_crashing(node: Node) -> N
     assert conditions["Training"] == "False"
 
 
-def test_an_evicted_trainer_fails_its_job_although_it_exits_with_0(node: Node, hogs: Hogs) -> None:
+def test_an_evicted_trainer_is_replaced_although_it_exits_with_0(node: Node, hogs: Hogs) -> None:
     remove_agent(node)  # it might evict first
     node.reserve(RESERVED)
     start_job(node, "evicted")
     node.wait("federatedlearningjob/evicted --for condition=Training")
+    evicted = containers(node)["evicted-train-0"]
     hogs.grow("trainer", hogs.available() - 40)
-    node.wait("federatedlearningjob/evicted --for condition=Failed")
     assert hogs.ends_until("trainer")["trainer"] == "evicted"
+    until(lambda: containers(node).get("evicted-train-0", evicted) != evicted, "another trainer runs")
+    node.wait("federatedlearningjob/evicted --for condition=Training")
     assert job_status(node, "evicted")["succeeded"] == 0
+
+
+@pytest.mark.usefixtures("hogs")
+def test_pinned_workers_keep_running_through_an_outage_that_evicts_other_pods(node: Node) -> None:
+    def pinned(hog: str) -> dict[str, Any]:
+        return pod_spec(hog) | {"nodeName": "cloud", "hostNetwork": True, "tolerations": []}
+
+    node.wait("node/cloud --for condition=MemoryPressure=False")  # the pods are BestEffort
+    start_job(node, "outage", tolerations=[])
+    named = {"apiVersion": "sedna.io/v1alpha1", "metadata": {"name": "outage"}}
+    service = {"model": {"name": "outage"}, "template": {"spec": pinned("features")}}
+    ordinary = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "ordinary"}, "spec": pinned("ordinary")}
+    node.apply({**named, "kind": "FeatureExtractionService", "spec": service}, ordinary)
+    node.wait("federatedlearningjob/outage --for condition=Training")
+    node.wait("fe/outage --for condition=Running")
+    node.wait("pod/ordinary --for condition=Ready")
+    before = {pod: container for pod, container in containers(node).items() if pod.startswith("outage-")}
+    with node.outage():
+        node.wait("pod/ordinary --for 'jsonpath={.metadata.deletionTimestamp}'")
+    node.wait("pod/ordinary --for delete")
+    node.wait_for_rollout("--namespace sedna deployment/pysedna-manager")  # its pods were evicted too
+    node.wait("pods --all --for condition=Ready")
+    assert (len(before), containers(node)) == (3, before)
+    node.host("kubectl delete fe/outage --cascade=foreground")
 
 
 @pytest.fixture
