@@ -191,5 +191,5 @@ $(LLM_VENV)/.installed: setup.cfg examples/language_models/requirements.txt
 	@test -x $(LLM_VENV)/bin/python || $(PYTHON) -m venv $(LLM_VENV)
 	@echo "installing PyTorch and transformers into $(LLM_VENV); they take about 6 GB"
 	@$(LLM_VENV)/bin/python -m pip --disable-pip-version-check install \
-		--editable '.[localcluster,edge,hub]' pytest-timeout --requirement examples/language_models/requirements.txt
+		--editable '.[localcluster,edge,downloader]' pytest-timeout --requirement examples/language_models/requirements.txt
 	@touch $@

@@ -1,16 +1,16 @@
 # The image for the Deployments and the DaemonSet in this folder. Build it in the root of the repository:
 #   docker build --file deploy/Dockerfile --tag pysedna:0.1.0 .
-# And the one that downloads models from a hub for workers:
-#   docker build --file deploy/Dockerfile --target hub --tag pysedna-hub:0.1.0 .
+# And the one that downloads models and data for workers:
+#   docker build --file deploy/Dockerfile --target downloader --tag pysedna-downloader:0.1.0 .
 
-FROM python:3.13-slim AS hub-build
+FROM python:3.13-slim AS downloader-build
 COPY . /src
 RUN python -m venv --without-pip /app
-RUN python -m pip --python /app/bin/python install --no-cache-dir --constraint /src/constraints.txt '/src[hub]'
+RUN python -m pip --python /app/bin/python install --no-cache-dir --constraint /src/constraints.txt '/src[downloader]'
 
 # It runs as the user in the worker's securityContext. The default is root, for whom the kubelet creates the cache.
-FROM python:3.13-slim AS hub
-COPY --from=hub-build /app /app
+FROM python:3.13-slim AS downloader
+COPY --from=downloader-build /app /app
 ENV PATH=/app/bin:$PATH
 
 FROM python:3.13-slim AS build

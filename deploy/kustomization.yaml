@@ -13,9 +13,8 @@ resources:
   - knowledge-base.yaml
 images:
   - {name: pysedna, newTag: 0.1.0}
-  - {name: pysedna-hub, newTag: 0.1.0}
+  - {name: pysedna-downloader, newTag: 0.1.0}
   - {name: kubeedge/sedna-lc, newTag: v0.7.0}
   - {name: kubeedge/sedna-kb, newTag: v0.7.0}
-  - {name: kubeedge/sedna-storage-initializer, newTag: v0.3.0}
 configurations:
   - kustomize/image-fields.yaml

@@ -43,13 +43,10 @@ spec:
             - --edge-secret=pysedna-edge-tls
             - --edge-account=$(NAMESPACE):sedna-lc
             - --knowledge-base-server=http://sedna-kb.$(NAMESPACE):9020
-            - --storage-initializer-image=$(STORAGE_INITIALIZER_IMAGE)
-            - --hub-image=$(HUB_IMAGE)
+            - --downloader-image=$(DOWNLOADER_IMAGE)
           env:
-            - name: STORAGE_INITIALIZER_IMAGE
-              value: kubeedge/sedna-storage-initializer
-            - name: HUB_IMAGE
-              value: pysedna-hub
+            - name: DOWNLOADER_IMAGE
+              value: pysedna-downloader
             - name: POD
               valueFrom:
                 fieldRef:

@@ -103,14 +103,14 @@ def options_of(container: dict[str, Any]) -> dict[str, Any]:
 
 def test_the_kustomization_in_the_guide_sets_images_namespace_and_options(tmp_path: Path) -> None:
     kustomization = documented("deploying.md", "resources:")
-    for name in ("lc", "kb", "storage-initializer"):
+    for name in ("lc", "kb"):
         kustomization["images"].append({"name": f"kubeedge/sedna-{name}", "newName": name, "newTag": "1"})
     found = customized(tmp_path, kustomization)
     options = options_of(found["manager"])
-    assert options["hub_image"] == "registry.example.com/pysedna-hub:0.1.0"
+    assert options["downloader_image"] == "registry.example.com/pysedna-downloader:0.1.0"
     assert found["manager"]["image"] == found["tunnel"]["image"] == "registry.example.com/pysedna:0.1.0"
     assert (found["lc"]["image"], found["kb"]["image"]) == ("lc:1", "kb:1")
-    assert (options["storage_initializer_image"], options["log_format"]) == ("storage-initializer:1", "json")
+    assert options["log_format"] == "json"
 
     assert found["DaemonSet/sedna-lc"]["metadata"]["namespace"] == "sedna"
     pod = found["DaemonSet/sedna-lc"]["spec"]["template"]["spec"]

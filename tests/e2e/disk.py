@@ -177,7 +177,9 @@ def _build_base_images(folder: Path) -> None:
 def _write_disk(folder: Path, programs: Path) -> None:
     node = CACHE / "node"
     _buildah(*_BUILD, "--tag=pysedna:0.1.0", f"--file={ROOT / 'deploy/Dockerfile'}", ROOT)
-    _buildah(*_BUILD, "--tag=pysedna-hub:0.1.0", "--target=hub", f"--file={ROOT / 'deploy/Dockerfile'}", ROOT)
+    _buildah(
+        *_BUILD, "--tag=pysedna-downloader:0.1.0", "--target=downloader", f"--file={ROOT / 'deploy/Dockerfile'}", ROOT
+    )
     with tempfile.TemporaryDirectory() as example:  # COPY does not follow the link sedna_worker.py
         shutil.copytree(ROOT / "examples/federated_learning", Path(example, "files"))
         _build_image("worker:1", Path(example), "FROM numpy:1", "COPY files /example")
@@ -187,7 +189,7 @@ def _write_disk(folder: Path, programs: Path) -> None:
         _run("pysedna", "new", "demo", cwd=projects)
         _buildah(*_BUILD, "--tag=demo:1", f"--build-context=pysedna={ROOT}", Path(projects, "demo"))
     shop = _build_shop()
-    ours = ("pysedna:0.1.0", "pysedna-hub:0.1.0")
+    ours = ("pysedna:0.1.0", "pysedna-downloader:0.1.0")
     for image in ("pause:1", *ours, "worker:1", "hog:1", "demo:1", "lc:1", "python:3.13-slim", *shop):
         archive = node / f"mnt/{image.replace(':', '-')}.tar"
         archive.unlink(missing_ok=True)

@@ -7,6 +7,7 @@ import copy
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -20,6 +21,7 @@ from pysedna.controller import Cancelled
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge.stages import put
 from pysedna.sedna.jobs import JobOptions, add_job_controller
+from pysedna.sedna.jobs.children.downloader import Downloader
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import references, resolve
@@ -263,6 +265,7 @@ class Player:
     def assert_whole(self, job: Job[Any], children: list[Object]) -> None:
         workloads = workloads_of(job, self.kind.workers(job, JobOptions()), self.kind.lifecycle.workload_kind)
         found = resolve(self.inputs(job), self.read, JobOptions().host_paths)
+        found = replace(found, downloader=Downloader(namespace=job.namespace))
         wanted, _ = manifests(job, with_inputs(JobSnapshot(job, workloads, found, Observed(), "")).workloads, found)
         for child in children:
             manifest = wanted[GroupVersionKind(child.api_version, child.kind)][child.name]

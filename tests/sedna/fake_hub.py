@@ -1,7 +1,7 @@
 """The part of the Hugging Face API that a download uses, on loopback. It has one model, `org/model`.
 
 As on the public hub, the list of files comes in pages, and large files are in Git LFS: they have a SHA-256, and their
-bytes come from another host. `test_hub_program.py` checks that the hub's own client can download from this fake.
+bytes come from another host. `downloader/test_hub.py` checks that the hub's own client can download from this fake.
 """
 
 from __future__ import annotations

@@ -13,9 +13,11 @@ from informers import Object
 from pysedna.controller import Manager
 from pysedna.sedna.api import crds
 from pysedna.sedna.api.common import API_VERSION
+from pysedna.sedna.downloader import Report
 from pysedna.sedna.edge.credentials import credential_of
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs import JobOptions, video_analytics
+from pysedna.sedna.jobs.children.downloader import downloaded_commits, has_other_commit
 from pysedna.sedna.jobs.children.pod_state import pod_problem
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import StorageLocation, storage
@@ -81,7 +83,9 @@ def test_a_worker_gets_the_file_or_folder_that_the_url_names(urls: list[str], ex
 def create_job(client: Any, url: str, namespace: str = "default", **container: Any) -> None:
     metadata = {"name": "chat", "namespace": namespace}
     data = {"HF_TOKEN": base64.b64encode(TOKEN.encode()).decode()}
-    client.resource("v1", "Secret").create({"metadata": metadata, "data": data})
+    client.resource("v1", "Secret").create(
+        {"metadata": {**metadata, "annotations": {"s3-endpoint": "store"}}, "data": data}
+    )
     model = {"url": url, "format": "safetensors", "credentialName": "chat"}
     client.resource(API_VERSION, "Model").create({"metadata": metadata, "spec": model})
     job = {"model": {"name": "chat"}, "template": make.template(containers=[make.container(**container)])}
@@ -90,13 +94,13 @@ def create_job(client: Any, url: str, namespace: str = "default", **container: A
 
 def running_manager(client: Any, host_paths: HostPaths = DEFAULT_HOST_PATHS, **options: Any) -> RunningManager:
     manager = Manager(client, name="manager", http=None, **options)
-    video_analytics.setup(manager, options=JobOptions(hub_image="hub:1", host_paths=host_paths))
+    video_analytics.setup(manager, options=JobOptions(downloader_image="hub:1", host_paths=host_paths))
     return RunningManager(manager)
 
 
-def pod_of_job(host_paths: HostPaths = DEFAULT_HOST_PATHS, **container: Any) -> dict[str, Any]:
+def pod_of_job(host_paths: HostPaths = DEFAULT_HOST_PATHS, url: str = f"{URL}:v1", **container: Any) -> dict[str, Any]:
     client = FakeClient(kinds=DEFINITIONS)
-    create_job(client, f"{URL}:v1", **container)
+    create_job(client, url, **container)
     with running_manager(client, host_paths):
         eventually(lambda: client.stored("v1", "Pod"))
     return client.stored("v1", "Pod")[0].to_dict()
@@ -128,15 +132,67 @@ def test_the_cache_is_not_on_the_node_if_no_host_path_is_allowed() -> None:
     assert "hostPath" not in str(pod_of_job(HostPaths(())))
 
 
+@pytest.mark.parametrize("url", [URL, "s3://bucket/m.onnx", "https://host/m.onnx"])
+def test_every_download_gets_the_cache_and_the_proxy_of_the_worker(url: str) -> None:
+    env = [
+        {"name": "PASSWORD", "valueFrom": {"secretKeyRef": {"name": "proxy", "key": "password"}}},
+        {"name": "https_proxy", "value": "http://plant:$(PASSWORD)@proxy"},
+        {"name": "NO_PROXY", "valueFrom": {"configMapKeyRef": {"name": "site", "key": "direct"}}},
+    ]
+    site = {"configMapRef": {"name": "site"}}
+    spec = pod_of_job(url=url, env=[*env, {"name": "OTHER", "value": "1"}], envFrom=[site])["spec"]
+    (download,) = spec["initContainers"]
+    assert download["env"][:3] == env
+    assert "OTHER" not in str(download)
+    assert download["envFrom"] == [{**site, "prefix": "WORKER_"}]
+    assert download["args"][1] == download["volumeMounts"][1]["mountPath"]
+    assert spec["volumes"][-1]["hostPath"]["path"] == "/var/lib/pysedna/hub/default"
+
+
+def ended_download(name: str, args: list[str], **terminated: object) -> Object:
+    status = {"name": name, "state": {"terminated": terminated}}
+    return Object.from_dict(
+        {
+            "metadata": {"name": "p"},
+            "spec": {"initContainers": [{"name": name, "args": args}]},
+            "status": {"phase": "Pending", "initContainerStatuses": [status]},
+        }
+    )
+
+
+@pytest.mark.parametrize("name", ["sedna-download-0", "hub-download-0"])
 @pytest.mark.parametrize(
     ("code", "reason"), [(10, "ModelNotFound"), (11, "TokenRejected"), (12, "DownloadFailed"), (137, "DownloadFailed")]
 )
-def test_the_exit_code_of_the_download_is_the_reason_of_the_problem(code: int, reason: str) -> None:
+def test_the_exit_code_of_the_download_is_the_reason_of_the_problem(name: str, code: int, reason: str) -> None:
+    pod = pod_of_job()
+    pod["spec"]["initContainers"][0]["name"] = name
     states = {"state": {"waiting": {"reason": "CrashLoopBackOff"}}, "lastState": {"terminated": {"exitCode": code}}}
-    status = {"phase": "Pending", "initContainerStatuses": [{"name": "hub-download-0", **states}]}
-    problem = pod_problem(Object.from_dict({**pod_of_job(), "status": status}))
+    status = {"phase": "Pending", "initContainerStatuses": [{"name": name, **states}]}
+    problem = pod_problem(Object.from_dict({**pod, "status": status}))
     assert problem is not None
     assert problem.reason == reason
+
+
+@pytest.mark.parametrize(
+    ("name", "says"),
+    [
+        ("sedna-download-1", "cannot download https://host/a?[redacted]: access is denied"),
+        ("storage-initializer", "cannot download https://host/a?[redacted], s3://b/c: it has exited with code 11"),
+    ],
+)
+def test_a_failed_download_names_its_urls_without_their_secrets(name: str, says: str) -> None:
+    problem = pod_problem(ended_download(name, ["https://host/a?s3cret", "/a/", "s3://b/c", "/b/"], exitCode=11))
+    assert problem is not None
+    assert problem.reason == "DownloadFailed"
+    assert says in problem.message
+
+
+def test_a_pod_of_an_earlier_manager_still_reports_its_commit_and_is_kept() -> None:
+    commit = "a" * 40
+    pod = ended_download("hub-download-0", [URL], exitCode=0, message=f"commit {commit}")
+    assert downloaded_commits(pod) == {URL: Report(commit)}
+    assert not has_other_commit(pod, pod_of_job(url=f"{URL}:{commit}"))
 
 
 @pytest.mark.parametrize(
@@ -171,7 +227,7 @@ def test_pod_security_admits_the_download_if_it_admits_the_worker(control_plane:
     create_job(client, url, namespace, securityContext=context)
     with running_manager(client, namespaces=[namespace]):
         pod = eventually(lambda: client.resource("v1", "Pod").list(namespace=namespace).items)[0]
-    assert ("hostPath" in str(pod.to_dict()["spec"])) == (level == "privileged" and url == URL)
+    assert ("hostPath" in str(pod.to_dict()["spec"])) == (level == "privileged")
 
 
 def test_a_local_controller_does_not_get_the_secret_of_a_hub() -> None:
@@ -193,11 +249,15 @@ def test_workers_on_process_nodes_read_the_model_or_their_job_says_why_not(hub: 
         for namespace, url in {"a": URL, "b": URL, "c": "hf://org/other"}.items():
             client.resource("v1", "Namespace").create({"metadata": {"name": namespace}})
             create_job(client, url, namespace, **worker)
+        client.resource("v1", "Namespace").create({"metadata": {"name": "web"}})
+        command = ["sh", "-c", 'test "`cat $MODEL_URL`" = one']
+        create_job(client, f"{hub.url}/cdn/{hub.push(b'one', 'v2', {'m.bin': b'one'})}/m.bin", "web", command=command)
         jobs = client.resource(API_VERSION, "VideoAnalyticsJob")
         with running_manager(client):
             for key in ("a/chat", "b/chat"):
                 jobs.wait_until(key, lambda job: job and (job.get("status") or {}).get("succeeded"), 60)
                 assert jobs.get(key)["status"]["models"][0]["commit"] == hub.revisions["main"]
+            jobs.wait_until("web/chat", lambda job: job and (job.get("status") or {}).get("succeeded"), 60)
             missing = jobs.wait_until("c/chat", lambda job: job and "download hf://org/other" in str(job.to_dict()), 60)
     assert missing is not None
     assert "ModelNotFound" in [condition.get("reason") for condition in missing["status"]["conditions"]]

@@ -71,16 +71,10 @@ def _accounts(context: click.Context, option: click.Parameter, values: tuple[str
     help="URL at which workers of lifelong learning reach the knowledge base.",
 )
 @click.option(
-    "--storage-initializer-image",
+    "--downloader-image",
     metavar="IMAGE",
-    show_default="Sedna's",
-    help="Image of the init container that downloads models and data for workers.",
-)
-@click.option(
-    "--hub-image",
-    metavar="IMAGE",
-    show_default="pysedna-hub",
-    help="Image of the init container that downloads hf:// URLs.",
+    show_default="pysedna-downloader",
+    help="Image of the init containers that download models and data for workers.",
 )
 @host_paths_option
 @click.option(
@@ -98,8 +92,7 @@ def command(
     local_controller_server: str | None,
     local_controller_root: str | None,
     knowledge_base_server: str | None,
-    storage_initializer_image: str | None,
-    hub_image: str | None,
+    downloader_image: str | None,
     host_paths: "HostPaths",
     reserved_accounts: tuple[str, ...],
     **values: Any,
@@ -121,8 +114,7 @@ def command(
         "local_controller_server": local_controller_server or None,
         "local_controller_root": local_controller_root,
         "knowledge_base_server": knowledge_base_server or None,
-        "storage_initializer_image": storage_initializer_image or None,
-        "hub_image": hub_image or None,
+        "downloader_image": downloader_image or None,
     }
     # Edge nodes authenticate with tokens of the service account that --edge-account names. A worker pod that ran with
     # this account would get such a token, and could impersonate its node. So forbid the account for worker pods.

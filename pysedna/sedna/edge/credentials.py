@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping
 
 from informers import Client, ForbiddenError, InvalidNameError, NotFoundError, Object, ObjectKey
 from pysedna.controller import EventRecorder
-from pysedna.sedna import hub
+from pysedna.sedna.downloader import parse_hub_url
 from pysedna.sedna.edge.claims import EdgeSink
 from pysedna.sedna.edge.errors import InsecureConnection, InvalidCredential
 from pysedna.sedna.edge.objects import EdgeObject, Key
@@ -26,7 +26,7 @@ def credential_of(obj: Object, client: Client) -> dict[str, str] | None:
     InvalidCredential if the Secret lacks a required setting, because a local controller would crash on such a Secret.
     """
     name = obj["spec"].get("credentialName")
-    if not name or hub.parse(obj["spec"].get("url", "")):
+    if not name or parse_hub_url(obj["spec"].get("url", "")):
         return None
     secret = client.resource("v1", "Secret").get(ObjectKey(obj.namespace, name))
     data = {key: base64.b64decode(value).decode(errors="replace") for key, value in (secret.get("data") or {}).items()}

@@ -9,7 +9,7 @@ from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
 
 
-def test_another_storage_initializer_is_used_for_new_workers_and_restarts_none() -> None:
+def test_another_downloader_image_is_used_for_new_workers_and_restarts_none() -> None:
     client = FakeClient(kinds=DEFINITIONS)
 
     def create(kind: str, name: str, **spec: object) -> None:
@@ -21,7 +21,7 @@ def test_another_storage_initializer_is_used_for_new_workers_and_restarts_none()
         template = {"spec": {"containers": [{"name": "worker", "image": "worker"}]}}
         create("VideoAnalyticsJob", name, model={"name": "model"}, template=template)
         manager = Manager(client, name="manager", http=None)
-        video_analytics.setup(manager, options=JobOptions(storage_initializer_image=f"{name}:1", workers=1))
+        video_analytics.setup(manager, options=JobOptions(downloader_image=f"{name}:1", workers=1))
         with RunningManager(manager):
             eventually(lambda: any(pod.name.startswith(name) for pod in client.stored("v1", "Pod")))
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 import pytest
 
@@ -83,32 +84,30 @@ def test_a_long_path_gives_a_valid_volume_name() -> None:
     assert name.isascii()
 
 
-def test_a_download_is_made_by_one_init_container_before_the_worker_starts() -> None:
+def test_each_url_is_downloaded_by_one_init_container_that_has_only_its_own_keys() -> None:
+    model = StorageLocation("MODEL_URL", "s3://bucket/dir/m.pb", download=True, credential=KEYS)
     result = made(
-        StorageLocation("MODEL_URL", "s3://bucket/dir/m.pb", download=True, credential=KEYS),
+        model,
         StorageLocation("OTHER", "https://host:8443/x.bin?token=1", download=True),
+        replace(model, variable="AGAIN"),
+        StorageLocation("BUCKET", "s3://all", download=True, credential=Credential("other", "https://elsewhere")),
     )
-    (container,) = result.init_containers
-    assert container["name"] == "storage-initializer"
-    assert container["image"] == "kubeedge/sedna-storage-initializer:v0.3.0"
-    assert container["args"] == [
-        "s3://bucket/dir/m.pb",
-        "/downloads/bucket/dir/",
-        "https://host:8443/x.bin?token=1",
-        "/downloads/host:8443/",
+    assert [(each["name"], each["args"][0], each["args"][2]) for each in result.init_containers] == [
+        ("sedna-download-0", "s3://bucket/dir/m.pb", "/downloads/bucket/dir"),
+        ("sedna-download-1", "https://host:8443/x.bin?token=1", "/downloads/host:8443"),
+        ("sedna-download-2", "s3://all", "/downloads/all"),
     ]
-    assert [variable["name"] for variable in container["env"]] == [
-        "S3_ENDPOINT_URL",
-        "ACCESS_KEY_ID",
-        "SECRET_ACCESS_KEY",
-        "INDIRECT_URL_MARK",
-    ]
+    container, public, _ = result.init_containers
+    assert container["image"] == "pysedna-downloader:0.1.0"
+    assert (container["env"], public.get("env")) == (KEYS.environment(), None)
     assert result.volumes == [{"name": "sedna-storage-initializer", "emptyDir": {}}]
     assert container["volumeMounts"] == [{"name": "sedna-storage-initializer", "mountPath": "/downloads"}]
     assert result.mounts == [{"name": "sedna-storage-initializer", "mountPath": "/downloads", "readOnly": True}]
     assert environment(result) == {
         "MODEL_URL": "/downloads/bucket/dir/m.pb",
         "OTHER": "/downloads/host:8443/x.bin",
+        "AGAIN": "/downloads/bucket/dir/m.pb",
+        "BUCKET": "/downloads/all",
     }, "the worker needs no keys for what is fetched before it"
 
 
@@ -139,7 +138,7 @@ def test_an_unknown_scheme_is_passed_on_as_it_is() -> None:
 def test_an_index_file_on_the_node_is_read_by_the_init_container_only() -> None:
     result = made(StorageLocation("A", "/data/index.txt", indirect=True, credential=KEYS))
     (container,) = result.init_containers
-    assert container["args"] == ["/home/data/data/index.txt", "@/downloads/data/"]
+    assert container["args"][::2] == ["/home/data/data/index.txt", "/downloads/data", "--index"]
     assert [mount["mountPath"] for mount in container["volumeMounts"]] == ["/downloads", "/home/data/data"]
     assert [mount["mountPath"] for mount in result.mounts] == ["/downloads"]
     assert environment(result) == {"A": "/downloads/data/index.txt"}

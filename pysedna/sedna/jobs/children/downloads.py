@@ -16,27 +16,21 @@ from typing import Any
 from informers import Object
 from informers.objects import exact_quantity
 from informers.support import redact_url
-from pysedna.sedna.jobs.children.hub_downloads import FAILURES, is_hub_download, with_hub_settings
+from pysedna.sedna.jobs.children.downloader import failure_of, runs_downloader, with_settings
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, Problem
 
-INITIALIZER = "storage-initializer"
+# Sedna's init container, which a pod has if Sedna's Global Manager or an earlier version of this manager has created
+# the pod. The arguments of that container are pairs of a URL and a directory.
+_INITIALIZER = "storage-initializer"
 _NOBODY = 65532  # the user ID that our other images run as
 _INHERITED = ("runAsUser", "runAsGroup", "runAsNonRoot", "seccompProfile", "appArmorProfile", "seLinuxOptions")
 _SMALL = {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
 
 
-def is_download(container: Mapping[str, Any]) -> bool:
-    """Return whether an init container is a download container that the manager added.
-
-    The argument can be either the spec or the status of the container.
-    """
-    return container.get("name") == INITIALIZER or is_hub_download(container)
-
-
 def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: str) -> dict[str, Any]:
     """Return a download container with the security context and the resources of the worker's main container.
 
-    :param worker: the name under which the node's model cache keeps the worker's models (see `with_hub_settings`).
+    :param worker: the name under which the node's cache keeps the worker's downloads (see `with_settings`).
     """
     # Copy the settings of the worker's container that has the highest memory limit. The memory limit of a sidecar
     # container may be too low for a download.
@@ -50,15 +44,14 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: st
     effective = {**_field(pod_spec, "securityContext"), **context}
     if effective.get("runAsNonRoot") and effective.get("runAsUser") is None:
         # The pod requires a non-root user but names no user ID, so the kubelet checks the default user of each image.
-        # The default user of the download images is root. Set a non-root user ID, so that the container can start.
+        # The default user of the download image is root. Set a non-root user ID, so that the container can start.
         context["runAsUser"] = _NOBODY
     resources = {
         part: amounts
         for part in _SMALL
         if (amounts := {name: value for name, value in _field(main, "resources", part).items() if name in _SMALL[part]})
     }
-    if is_hub_download(download):
-        download = with_hub_settings(download, pod_spec["containers"], worker)
+    download = with_settings(download, pod_spec["containers"], worker)
     context |= download.get("securityContext", {})
     return {**download, "securityContext": context, **({"resources": resources} if resources else {})}
 
@@ -84,13 +77,16 @@ def download_problem(pod: Object) -> Problem | None:
     The failure of the last attempt is returned even while the container is running a new attempt.
     """
     arguments = {init.get("name"): init.get("args") for init in (pod.get("spec") or {}).get("initContainers") or ()}
-    for status in filter(is_download, (pod.get("status") or {}).get("initContainerStatuses") or ()):
+    for status in (pod.get("status") or {}).get("initContainerStatuses") or ():
+        is_ours = runs_downloader(status)
+        if not is_ours and status.get("name") != _INITIALIZER:
+            continue
         ended = _field(status, "state", "terminated") or _field(status, "lastState", "terminated")
         if (code := ended.get("exitCode")) and (args := arguments.get(status["name"])):
             killed = " (OOMKilled)" if ended.get("reason") == "OOMKilled" else ""
-            problem = Problem(DOWNLOAD_FAILED, f"it has exited with code {code}{killed}; see the container's log")
-            problem = FAILURES.get(code, problem) if is_hub_download(status) else problem
-            urls = ", ".join(map(redact_url, args[:1] if is_hub_download(status) else args[::2]))
+            unknown = Problem(DOWNLOAD_FAILED, f"it has exited with code {code}{killed}; see the container's log")
+            problem = (failure_of(args[0], code) if is_ours else None) or unknown
+            urls = ", ".join(map(redact_url, args[:1] if is_ours else args[::2]))
             subject = f"pod {pod.name}: init container {status['name']}"
             return Problem(problem.reason, f"{subject} cannot download {urls}: {problem.message}")
     return None

@@ -18,10 +18,9 @@ from pysedna.sedna.api import Dataset, Model
 from pysedna.sedna.api.common import DATASET, MODEL
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children import problems
-from pysedna.sedna.jobs.children.hub_downloads import HubDownloads
+from pysedna.sedna.jobs.children.downloader import Downloader
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import (
-    INITIALIZER_IMAGE,
     Storage,
     StorageLocation,
     credential,
@@ -45,8 +44,7 @@ class ResolvedReferences:
     datasets: Mapping[str, Dataset | Problem] = field(default_factory=dict)
     secrets: Mapping[str, Annotations] = field(default_factory=dict)
     host_paths: HostPaths = DEFAULT_HOST_PATHS
-    initializer_image: str = INITIALIZER_IMAGE
-    hub_downloads: HubDownloads = field(default_factory=HubDownloads)
+    downloader: Downloader = field(default_factory=Downloader)
 
 
 def references(inputs: Iterable[Input]) -> list[tuple[GroupVersionKind, str]]:
@@ -66,7 +64,6 @@ def resolve(
     inputs: Iterable[Input],
     look_up: Callable[[GroupVersionKind, str], Object | None],
     host_paths: HostPaths,
-    initializer_image: str = INITIALIZER_IMAGE,
 ) -> ResolvedReferences:
     """Look up the objects that the inputs refer to, and the Secrets that these Models and Datasets refer to."""
     models: dict[str, Model | Problem] = {}
@@ -84,7 +81,7 @@ def resolve(
         if not isinstance(found, Problem) and found.spec.credential_name:
             secrets[found.spec.credential_name] = None
     present = {name: obj.annotations for name in secrets if (obj := look_up(SECRET, name)) is not None}
-    return ResolvedReferences(models, datasets, present, host_paths, initializer_image)
+    return ResolvedReferences(models, datasets, present, host_paths)
 
 
 def read_model(obj: Object) -> Model | Problem:
@@ -111,7 +108,7 @@ def storage_of(inputs: Sequence[Input], found: ResolvedReferences) -> Storage | 
     sources = [_source(input_, found) for input_ in inputs]
     wrong = [source for source in sources if isinstance(source, Problem)]
     usable = [source for source in sources if not isinstance(source, Problem)]
-    return problems.combine(wrong) or storage(usable, found.host_paths, found.initializer_image, found.hub_downloads)
+    return problems.combine(wrong) or storage(usable, found.host_paths, found.downloader)
 
 
 def check_exist(inputs: Iterable[Input], found: ResolvedReferences) -> Problem | None:

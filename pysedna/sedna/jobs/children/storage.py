@@ -1,9 +1,8 @@
 """How a worker gets its models and data: host paths, downloads before it starts, and credentials.
 
 URLs have the same meaning as in upstream Sedna. A URL without a scheme is a path on the node, which is mounted below
-`/home/data`. If the worker's `Input` asks for a download, an init container downloads `s3`, `http` and `https` URLs to
-`/downloads`. `hf` URLs, which upstream does not support, are downloaded in the same way. All other URLs are passed to
-the worker unchanged.
+`/home/data`. If the worker's `Input` asks for a download, an init container downloads an `s3`, `http`, `https` or `hf`
+URL to `/downloads`. Upstream does not support `hf`. All other URLs are passed to the worker unchanged.
 
 This module is safer than upstream in several ways:
 
@@ -24,11 +23,10 @@ from typing import Any
 from urllib.parse import SplitResult, quote, urlsplit
 
 from informers.support import redact_url
-from pysedna.sedna import hub
+from pysedna.sedna.downloader import TOKEN, URL_SYNTAX, parse_hub_url
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
-from pysedna.sedna.jobs.children.downloads import INITIALIZER
-from pysedna.sedna.jobs.children.environment import Variable, literal, secret_variable, variables
-from pysedna.sedna.jobs.children.hub_downloads import HubDownloads
+from pysedna.sedna.jobs.children.downloader import DOWNLOAD_VOLUME, DOWNLOADS, Download, Downloader
+from pysedna.sedna.jobs.children.environment import Variable, secret_variable, variables
 from pysedna.sedna.jobs.children.problems import (
     CREDENTIAL_CLASH,
     HOST_PATH_FORBIDDEN,
@@ -38,14 +36,10 @@ from pysedna.sedna.jobs.children.problems import (
 )
 
 HOST_PREFIX = "/home/data"
-DOWNLOADS = "/downloads"
-DOWNLOAD_VOLUME = "sedna-storage-initializer"
-INITIALIZER_IMAGE = "kubeedge/sedna-storage-initializer:v0.3.0"
-INDIRECT_MARK = "@"
 ENDPOINT_ANNOTATION = "s3-endpoint"
 HTTPS_ANNOTATION = "s3-usehttps"
 _DOWNLOADABLE = ("s3", "http", "https")
-_DEFAULT_HUB = HubDownloads()
+_DEFAULT_DOWNLOADER = Downloader()
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,15 +92,13 @@ class _Location:
     """Where the worker finds the data of one StorageLocation, and how the data gets there.
 
     :param host_path: the path on the node to mount. Unless `is_directory` is set, the path might be a file.
-    :param fetch: the URL to download, and the destination.
-    :param hub_directory: the directory into which the files of a model from a hub are downloaded.
+    :param download: how the data gets into the pod before the worker starts.
     """
 
     path: str
     host_path: str = ""
     is_directory: bool = False
-    fetch: tuple[str, str] | None = None
-    hub_directory: str = ""
+    download: Download | None = None
 
 
 def credential(secret: str, annotations: Mapping[str, str]) -> Credential | Problem:
@@ -140,83 +132,44 @@ def is_on_hub(url: str) -> bool:
 def storage(
     sources: Sequence[StorageLocation],
     host_paths: HostPaths = DEFAULT_HOST_PATHS,
-    image: str = INITIALIZER_IMAGE,
-    hub_downloads: HubDownloads = _DEFAULT_HUB,
+    downloader: Downloader = _DEFAULT_DOWNLOADER,
 ) -> Storage | Problem:
-    """Return the storage that a pod needs for these sources, or a Problem if one of them is unusable.
-
-    :param image: the image of the init container that downloads `s3`, `http` and `https` URLs.
-    """
+    """Return the storage that a pod needs for these sources, or a Problem if one of them is unusable."""
     places: list[tuple[StorageLocation, _Location]] = []
     for source in sources:
         place = _locate(source, host_paths)
         if isinstance(place, Problem):
             return place
-        if place.hub_directory and any(other.hub_directory == place.hub_directory for _, other in places):
+        taken = {other.download.directory for _, other in places if other.download}
+        if is_on_hub(source.url) and place.download and place.download.directory in taken:
             # Two Models of this worker use the same hub repository and revision. The two Models can select different
             # files, so each Model gets its own download directory.
-            place = _numbered(place, len(places))
+            place = _numbered(place.path, place.download, len(places))
         places.append((source, place))
-    inside = _credentials(source for source, place in places if place.fetch is None)
-    if isinstance(inside, Problem):
-        return inside
-    before = _credentials(source for source, place in places if place.fetch is not None)
-    if isinstance(before, Problem):
-        return before
-    return _assemble(places, inside, before, image, hub_downloads)
+    keys = _credentials(source for source, place in places if place.download is None)
+    return keys if isinstance(keys, Problem) else _assemble(places, keys, downloader)
 
 
 def _assemble(
-    places: Sequence[tuple[StorageLocation, _Location]],
-    inside: Sequence[Variable],
-    before: Sequence[Variable],
-    image: str,
-    hub_downloads: HubDownloads,
+    places: Sequence[tuple[StorageLocation, _Location]], keys: Sequence[Variable], downloader: Downloader
 ) -> Storage:
     own = {place.host_path: place for source, place in places if place.host_path and not source.indirect}
-    initial = {place.host_path: place for source, place in places if place.host_path and source.indirect}
     volumes = list({place.host_path: _host_volume(place) for _, place in places if place.host_path}.values())
     mounts = [_host_mount(place) for place in own.values()]
     paths: dict[str, list[str]] = {}
+    downloads: list[Download] = []
     for source, place in places:
         paths.setdefault(source.variable, []).append(place.path)
+        if place.download and place.download not in downloads:
+            downloads.append(place.download)
     environment = variables({variable: ";".join(several) for variable, several in paths.items()})
     if own:
         environment += variables({"DATA_PATH_PREFIX": HOST_PREFIX})
-    init_containers = []
-    fetches = [place.fetch for _, place in places if place.fetch is not None]
-    from_hub = {place.hub_directory: source for source, place in places if place.hub_directory}
-    if fetches or from_hub:
-        volumes.insert(0, {"name": DOWNLOAD_VOLUME, "emptyDir": {}})
+    if downloads:
+        volumes += downloader.volumes()
         mounts.insert(0, {"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS, "readOnly": True})
-    if fetches:
-        initializer = _initializer(image, fetches, before)
-        initializer["volumeMounts"] = [_host_mount(place) for place in initial.values()]
-        init_containers.append(_downloader(initializer))
-    if from_hub:
-        volumes += hub_downloads.volumes()
-    for index, (directory, source) in enumerate(from_hub.items()):
-        container = hub_downloads.container(index, source.url, source.format, directory, source.token_secret)
-        init_containers.append(_downloader(container))
-    return Storage(volumes, mounts, [*environment, *inside], init_containers)
-
-
-def _initializer(image: str, fetches: Sequence[tuple[str, str]], keys: Sequence[Variable]) -> dict[str, Any]:
-    return {
-        "name": INITIALIZER,
-        "image": image,
-        "args": [literal(part) for fetch in fetches for part in fetch],
-        "env": [*keys, *variables({"INDIRECT_URL_MARK": INDIRECT_MARK})],
-    }
-
-
-def _downloader(container: Mapping[str, Any]) -> dict[str, Any]:
-    return {
-        **container,
-        "imagePullPolicy": "IfNotPresent",
-        "terminationMessagePolicy": "FallbackToLogsOnError",
-        "volumeMounts": [{"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS}, *container["volumeMounts"]],
-    }
+    containers = [downloader.container(index, download) for index, download in enumerate(downloads)]
+    return Storage(volumes, mounts, [*environment, *keys], containers)
 
 
 def _locate(source: StorageLocation, host_paths: HostPaths) -> _Location | Problem:
@@ -237,21 +190,26 @@ def _locate(source: StorageLocation, host_paths: HostPaths) -> _Location | Probl
     if not source.download:
         return _Location(source.url)
     path = _download_path(url)
-    return _Location(path, fetch=(source.url, _mark(source) + _directory(path)))
+    directory = posixpath.dirname(path) if url.path.strip("/") else path
+    return _Location(
+        path, download=Download(source.url, directory, source.indirect, credentials=_credentials_for(source))
+    )
 
 
 def _locate_on_hub(source: StorageLocation) -> _Location | Problem:
-    if (model := hub.parse(source.url)) is None:
-        return _invalid(source, f"expected {hub.URL_SYNTAX}")
+    if (model := parse_hub_url(source.url)) is None:
+        return _invalid(source, f"expected {URL_SYNTAX}")
     if not source.download:
         return _Location(source.url)
     directory = f"{DOWNLOADS}/hf/{model.repository}/{quote(model.revision, safe='')}"
-    return _Location(posixpath.join(directory, model.path).rstrip("/"), hub_directory=directory)
+    token = [secret_variable(TOKEN, secret=source.token_secret, key=TOKEN)] if source.token_secret else []
+    download = Download(source.url, directory, format=source.format, credentials=token)
+    return _Location(posixpath.join(directory, model.path).rstrip("/"), download=download)
 
 
-def _numbered(place: _Location, number: int) -> _Location:
-    directory = f"{place.hub_directory}+{number}"
-    return replace(place, path=directory + place.path.removeprefix(place.hub_directory), hub_directory=directory)
+def _numbered(path: str, download: Download, number: int) -> _Location:
+    directory = f"{download.directory}+{number}"
+    return _Location(directory + path.removeprefix(download.directory), download=replace(download, directory=directory))
 
 
 def _locate_on_host(source: StorageLocation, host_paths: HostPaths) -> _Location | Problem:
@@ -263,11 +221,12 @@ def _locate_on_host(source: StorageLocation, host_paths: HostPaths) -> _Location
     directory = path if source.url.endswith("/") else posixpath.dirname(path)
     is_directory = host_paths.check(directory) is None
     host_path = directory if is_directory else path
-    inside = HOST_PREFIX + path
+    place = _Location(HOST_PREFIX + path, host_path, is_directory)
     if not source.indirect:
-        return _Location(inside, host_path, is_directory)
-    fetched = DOWNLOADS + path
-    return _Location(fetched, host_path, is_directory, (inside, _mark(source) + _directory(fetched)))
+        return place
+    fetched, keys = DOWNLOADS + path, _credentials_for(source)
+    download = Download(place.path, posixpath.dirname(fetched), True, credentials=keys, mounts=[_host_mount(place)])
+    return replace(place, path=fetched, download=download)
 
 
 def _download_path(url: SplitResult) -> str:
@@ -275,16 +234,14 @@ def _download_path(url: SplitResult) -> str:
     return posixpath.normpath(f"{DOWNLOADS}/{host}{url.path}")
 
 
-def _directory(path: str) -> str:
-    return posixpath.dirname(path) + "/"
-
-
-def _mark(source: StorageLocation) -> str:
-    return INDIRECT_MARK if source.indirect else ""
-
-
 def _invalid(source: StorageLocation, why: str) -> Problem:
     return Problem(INVALID_URL, f"{source.variable}: invalid URL {redact_url(source.url)!r}: {why}")
+
+
+def _credentials_for(source: StorageLocation) -> list[Variable]:
+    """Return the environment variables with the S3 access keys for one source, if the source needs keys."""
+    is_needed = needs_credential(source.url, indirect=source.indirect)
+    return source.credential.environment() if source.credential is not None and is_needed else []
 
 
 def _credentials(sources: Iterable[StorageLocation]) -> list[Variable] | Problem:

@@ -41,7 +41,7 @@ from pysedna.sedna.edge.objects import edge_object
 from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.checks import check_access
 from pysedna.sedna.jobs.children.download_pods import is_download_pod
-from pysedna.sedna.jobs.children.hub_downloads import HubDownloads
+from pysedna.sedna.jobs.children.downloader import Downloader
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.pod_state import may_run
 from pysedna.sedna.jobs.children.problems import Problem, combine
@@ -231,10 +231,9 @@ class JobReconciler(Generic[S]):
             inputs_of(workers),
             lambda kind, name: context.lister(kind).get(ObjectKey(job.namespace, name)),
             options.host_paths,
-            options.storage_initializer_image,
         )
         cached_for = job.namespace if options.host_paths.allowed else None
-        found = replace(found, hub_downloads=HubDownloads(options.hub_image, cached_for))
+        found = replace(found, downloader=Downloader(options.downloader_image, cached_for))
         snapshot = with_inputs(JobSnapshot(job, workloads, found, self._observe(job, workers, now, context), now))
         forbidden = check_access(job, workers, options.host_paths, options.reserved_accounts)
         return replace(snapshot, problem=forbidden or self._kind.check(job) or check(job, snapshot.workloads))

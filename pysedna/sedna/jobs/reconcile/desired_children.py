@@ -16,8 +16,8 @@ from typing import Any, TypeAlias
 from informers import GroupVersionKind, Object
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from pysedna.sedna.jobs.children import deployments, labels
+from pysedna.sedna.jobs.children.downloader import has_other_commit
 from pysedna.sedna.jobs.children.exclusive import lacks_room
-from pysedna.sedna.jobs.children.hub_downloads import has_other_commit
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import PodState, is_active, may_run, pod_state
 from pysedna.sedna.jobs.children.problems import Problem

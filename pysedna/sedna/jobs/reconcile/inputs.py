@@ -23,12 +23,12 @@ from informers import Object
 from informers.kinds import DEPLOYMENT, POD
 from informers.redaction import REDACTED
 from informers.support import redact_url
-from pysedna.sedna import hub
 from pysedna.sedna.api import Dataset, Model
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.api.workloads import DownloadedModel, RunInput, RunInputs
+from pysedna.sedna.downloader import parse_hub_url
 from pysedna.sedna.jobs.children import deployments, labels
-from pysedna.sedna.jobs.children.hub_downloads import downloaded_commits
+from pysedna.sedna.jobs.children.downloader import downloaded_commits
 from pysedna.sedna.jobs.children.inherited_models import changed_models
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pinning import pinned_node, with_outage_tolerations
@@ -148,7 +148,7 @@ def _with_object(
     )
     if location is not None:
         spec = dict(location)
-        if commit is not None and (url := hub.parse(str(spec["url"]))) is not None:
+        if commit is not None and (url := parse_hub_url(str(spec["url"]))) is not None:
             spec["url"] = str(replace(url, revision=commit))
         manifest = {"metadata": {"name": name}, "spec": {_JSON_NAMES[field]: value for field, value in spec.items()}}
         obj = (read_model if kind == "Model" else read_dataset)(

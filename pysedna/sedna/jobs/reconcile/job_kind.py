@@ -10,10 +10,9 @@ from informers import GroupVersionKind
 from informers.support import checked
 from pysedna.sedna.api.common import API_VERSION, Base
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
-from pysedna.sedna.jobs.children.hub_downloads import HUB_IMAGE
+from pysedna.sedna.jobs.children.downloader import DOWNLOADER_IMAGE
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.children.storage import INITIALIZER_IMAGE
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle
 
@@ -29,8 +28,7 @@ class JobOptions:
     :param local_controller_root: the directory at which local controllers have mounted the file system of their node.
         Empty if the local controllers do not run in a container.
     :param knowledge_base_server: the address of the knowledge base of lifelong learning (KB_SERVER).
-    :param storage_initializer_image: the image of the init container that downloads models and data.
-    :param hub_image: the image of the init container that downloads `hf://` URLs.
+    :param downloader_image: the image of the init containers that download models and data.
     :param workers: how many jobs of the same kind are reconciled at the same time.
     :param host_paths: the paths on nodes that jobs are allowed to use.
     :param reserved_accounts: the service accounts that workers must not use. Each entry is `NAMESPACE:NAME`, or just
@@ -40,8 +38,7 @@ class JobOptions:
     local_controller_server: str = "http://localhost:9100"
     local_controller_root: str = "/rootfs"
     knowledge_base_server: str = "http://localhost:9020"
-    storage_initializer_image: str = INITIALIZER_IMAGE
-    hub_image: str = HUB_IMAGE
+    downloader_image: str = DOWNLOADER_IMAGE
     workers: int = 2
     host_paths: HostPaths = DEFAULT_HOST_PATHS
     reserved_accounts: tuple[str, ...] = ("pysedna-manager",)

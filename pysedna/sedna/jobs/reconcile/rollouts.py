@@ -6,7 +6,7 @@ worker would be left to serve requests.
 
 To avoid being left without a worker, a separate *download pod* first runs the replacement's downloads on each node of
 the worker. The Deployment or pod of the old worker stays unchanged until the download pods have succeeded. A download
-pod stores a model from a hub in the node's model cache, where the replacement finds it. On a node without a model
+pod stores the model in the node's model cache, where the replacement finds the model. On a node without a model
 cache, the replacement has to repeat the download, but the download pod has at least shown that the download works.
 
 The old worker is kept during the download even if it is unhealthy. A worker may be unhealthy only briefly, for example
@@ -25,8 +25,8 @@ from informers.kinds import DEPLOYMENT, POD
 from informers.objects import failure_message, unix_time
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.download_pods import download_pod, has_downloaded, node_constraints
+from pysedna.sedna.jobs.children.downloader import is_hub_download
 from pysedna.sedna.jobs.children.exclusive import lacks_room
-from pysedna.sedna.jobs.children.hub_downloads import is_hub_download
 from pysedna.sedna.jobs.children.pod_state import is_active, node_name, pending_message, pod_problem
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, REJECTED, Problem, combine
 from pysedna.sedna.jobs.children.references import storage_of
@@ -60,7 +60,7 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
     requests another reconcile, which repeats the dry runs.
     """
     found = snapshot.references
-    private = replace(found, hub_downloads=replace(found.hub_downloads, namespace=None))
+    private = replace(found, downloader=replace(found.downloader, namespace=None))
     for workload, storage in _downloading(snapshot):
         other = storage_of(workload.worker.inputs, private)
         if other != storage and not isinstance(other, Problem) and not _is_settled(workload, snapshot):

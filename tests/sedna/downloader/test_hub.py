@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import errno
+import hashlib
+import json
 import os
 import shutil
 import subprocess
@@ -16,9 +17,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from pysedna.sedna.hub import Failure, Report, cache, client, program
-from pysedna.sedna.hub.files import File, select
-from pysedna.sedna.hub.outcome import DownloadError
+from pysedna.sedna.downloader import Failure, Report, cache, program, transfer
+from pysedna.sedna.downloader.hub_files import select
+from pysedna.sedna.downloader.listing import File
+from pysedna.sedna.downloader.outcome import DownloadError
+from tests.sedna.downloader.site import forbid_links
 from tests.sedna.fake_hub import WEIGHTS, FakeHub, running_hub
 from tests.support.waiting import TIMEOUT, eventually
 
@@ -32,7 +35,7 @@ def hub(monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeHub]:
     with running_hub() as running:
         monkeypatch.setenv("HF_ENDPOINT", running.url)
         monkeypatch.delenv("HF_TOKEN", raising=False)
-        monkeypatch.setattr(client, "RETRY_SECONDS", 0)
+        monkeypatch.setattr(transfer, "RETRY_SECONDS", 0)
         yield running
 
 
@@ -44,7 +47,8 @@ class Node:
 
     def arguments(self, pod: str, url: str = URL, worker: str = "edge") -> list[str]:
         report = str(self.pods / f"{pod}.report")
-        return [url, str(self.cache), str(self.pods / pod), "--worker", worker, "--report", report]
+        directories = (self.cache, self.pods / pod, self.pods / f"{pod}.state")
+        return [url, *map(str, directories), "--worker", worker, "--report", report]
 
     def start(self, pod: str, url: str = URL, worker: str = "edge") -> bytes | int:
         """Return the weights that a pod gets, or the exit code of its download."""
@@ -63,15 +67,8 @@ class Node:
 
 @pytest.fixture
 def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Node:
-    """As in a container, no hard link leads from the cache to the volume of a pod."""
-    node, link = Node(tmp_path), os.link
-
-    def link_within_a_volume(source: Path, target: Path) -> None:
-        if source.is_relative_to(node.cache):
-            raise OSError(errno.EXDEV, "Invalid cross-device link")
-        link(source, target)
-
-    monkeypatch.setattr(os, "link", link_within_a_volume)
+    node = Node(tmp_path)
+    forbid_links(node.cache, monkeypatch)
     return node
 
 
@@ -211,7 +208,7 @@ def test_the_next_container_continues_a_download_that_was_killed(hub: FakeHub, n
     node.start("old")
     hub.push(LARGE)
     killed, hub.body, whole = threading.Event(), half, hub.body
-    with subprocess.Popen([sys.executable, "-m", "pysedna.sedna.hub", *node.arguments("new")]) as process:
+    with subprocess.Popen([sys.executable, "-m", "pysedna.sedna.downloader", *node.arguments("new")]) as process:
         eventually(lambda: LARGE[:100_000] in node.blobs())
         process.kill()
     killed.set()
@@ -227,7 +224,7 @@ def test_a_download_that_only_trickles_fails(hub: FakeHub, node: Node, monkeypat
         while not done.wait(0.01):
             yield content[:1]
 
-    monkeypatch.setattr(client, "STALL_SECONDS", 0.2)
+    monkeypatch.setattr(transfer, "STALL_SECONDS", 0.2)
     hub.push(LARGE, more={"config.json": LARGE})
     done, hub.body = threading.Event(), trickle
     assert node.start("pod") == Failure.INCOMPLETE
@@ -314,6 +311,19 @@ def test_the_answer_of_the_hub_counts_even_with_a_copy_and_only_the_hub_sees_the
     monkeypatch.setenv("HF_TOKEN", given)
     assert node.start("pod", url) == expected
     assert TOKEN not in "".join([*capfd.readouterr(), *hub.leaked])
+
+
+def test_a_cache_that_an_earlier_version_has_filled_is_used_and_stays_readable(hub: FakeHub, node: Node) -> None:
+    name, folder = hashlib.sha256(b"one").hexdigest(), node.cache / str(os.geteuid())
+    source = hashlib.sha256(repr((hub.url, "org/model", "")).encode()).hexdigest()[:16]
+    files = [{"path": WEIGHTS, "size": 3, "digest": name}]
+    listing = {"source": source, "revision": "main", "commit": hub.revisions["main"], "files": files}
+    for path, content in {f"blobs/{name}": "one", "leases/old.complete": json.dumps(listing)}.items():
+        (folder / path).parent.mkdir(parents=True)
+        (folder / path).write_text(content)
+    hub.stop()
+    assert node.start("pod") == b"one"
+    assert [json.loads(lease.read_text()) for lease in folder.glob("leases/*")] == [listing] * 2
 
 
 SMOL = "config.json model.safetensors pytorch_model.bin onnx/model.onnx onnx/model.onnx_data onnx/model_q4f16.onnx"

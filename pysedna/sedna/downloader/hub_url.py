@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from pysedna.sedna.hub.outcome import COMMIT
+from pysedna.sedna.downloader.outcome import COMMIT
 
 URL_SYNTAX = "hf://ORGANIZATION/NAME[/FILES][:REVISION]"
 _NAME = r"\w(?:[\w.-]{0,94}\w)?"
@@ -51,7 +51,7 @@ class ModelUrl:
         return f"hf://{self.repository}{files}:{self.revision}"
 
 
-def parse(url: str) -> ModelUrl | None:
+def parse_hub_url(url: str) -> ModelUrl | None:
     """Return the parts of a URL that follows `URL_SYNTAX`, or None for any other text."""
     match = _URL.fullmatch(url)
     if match is None or "--" in match["repository"]:  # the hub does not allow "--" in a repository name

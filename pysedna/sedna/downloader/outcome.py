@@ -31,9 +31,27 @@ class DownloadError(Exception):
         self.failure = failure
 
 
+class UnavailableError(DownloadError):
+    """The source does not offer the files at the moment, so an earlier download may be used instead."""
+
+
+class UnreachableError(UnavailableError):
+    """The server has not answered, or something else, such as a proxy, has answered in its place."""
+
+    def __init__(self, detail: str) -> None:
+        super().__init__(Failure.INCOMPLETE, f"the server is unreachable: {detail}")
+
+
+class ChangedError(DownloadError):
+    """A file may no longer have the version that was listed, so the download must start again with a new listing."""
+
+    def __init__(self, detail: str) -> None:
+        super().__init__(Failure.INCOMPLETE, detail)
+
+
 @dataclass(frozen=True, slots=True)
 class Report:
-    """The termination message of a download that has succeeded.
+    """The termination message of a download from a hub that has succeeded.
 
     :param commit: the commit whose files the pod has.
     :param is_offline: the hub was unreachable, so the revision may point to a newer commit by now.

@@ -11,18 +11,13 @@ worker loads only one of these variants, and the unused variants can be ten time
 
 from __future__ import annotations
 
-import hashlib
-import os
 import re
 from collections.abc import Sequence
 from fnmatch import fnmatchcase
 from posixpath import basename, dirname
-from typing import Annotated, BinaryIO
 
-import msgspec
-from msgspec import Meta
-
-from pysedna.sedna.hub.outcome import COMMIT, DownloadError, Failure
+from pysedna.sedna.downloader.listing import File
+from pysedna.sedna.downloader.outcome import DownloadError, Failure
 
 # Patterns for the paths of weight files in each format. A file has the format of the first pattern that matches. The
 # patterns for `.bin` are narrow, because many `.bin` files hold other data, such as the voices of a speech model.
@@ -46,48 +41,6 @@ _PRECISION = re.compile(
     r"(?:^|[/._-])(?:(?:bf|fp?)(?:8|16|32)|u?int[48]|bnb4|quantized|o[1-4]|qu?int8\w*|(?:ud-)?[it]?q\d\w*)(?=[/._-]|$)",
     re.IGNORECASE,
 )
-_CHUNK = 1 << 20  # bytes
-
-
-class File(msgspec.Struct, frozen=True):
-    """A file of a commit. `digest` is the SHA-256 for a file in Git LFS, and the Git blob ID for any other file."""
-
-    # The pattern rejects paths that could escape from the download directory.
-    path: Annotated[str, Meta(pattern=r"(?s)^(?!(.*/)?\.{0,2}(/|\Z))[^\x00]+\Z")]
-    size: Annotated[int, Meta(ge=0)]
-    digest: Annotated[str, Meta(pattern=r"^([0-9a-f]{40}|[0-9a-f]{64})\Z")]
-
-    def matches(self, content: BinaryIO) -> bool:
-        """Return whether the open file `content` has the size and the digest of this file."""
-        if content.seek(0, os.SEEK_END) != self.size:
-            return False
-        # A Git blob ID is the hash of a header plus the content. Some mirrors do not use Git and hash only the content.
-        hashes = (
-            [hashlib.sha256()] if len(self.digest) == 64 else [hashlib.sha1(b"blob %d\0" % self.size), hashlib.sha1()]
-        )
-        content.seek(0)
-        while chunk := content.read(_CHUNK):
-            for each in hashes:
-                each.update(chunk)
-        return any(each.hexdigest() == self.digest for each in hashes)
-
-
-class Listing(msgspec.Struct, frozen=True):
-    """The files that a Model needs.
-
-    :param source: a hash of the hub's address, the repository, and either the URL's file patterns or the Model's
-        format. Together with the revision, these values determine the files.
-    :param revision: the branch, tag or commit in the URL, which pointed to `commit` when the hub was asked.
-    """
-
-    source: str
-    revision: str
-    commit: Annotated[str, Meta(pattern=rf"^{COMMIT}\Z")]
-    files: tuple[File, ...]
-
-    def answers(self, source: str, revision: str) -> bool:
-        """Return whether this file list was made for the given source and revision, so the hub need not be asked."""
-        return self.source == source and revision in (self.revision, self.commit)
 
 
 def select(files: Sequence[File], patterns: Sequence[str], format: str) -> list[File]:

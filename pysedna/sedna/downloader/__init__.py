@@ -1,0 +1,20 @@
+"""Downloads a model or a dataset before a worker starts. An init container runs this package once for each URL.
+
+A scheme is only a *source*, which lists the files behind a URL and reads a file from a given byte on. The sources are
+`hub` for `hf`, `web` for `http` and `https`, and `s3`. All other steps are the same for every scheme:
+
+1. `program` keeps the pod's own copy if that copy is intact. Otherwise `program` asks the source for a listing, or
+   takes an earlier listing from the cache if the source is unavailable.
+2. `transfer` appends the bytes that the node does not have yet to the files in the `cache`, and `blob` verifies them.
+3. `pod_copy` gives the pod its own copy of the files. A running pod therefore never depends on the cache.
+
+The manager learns the result only from the exit code and from a termination message with a fixed format (see
+`outcome`). So neither a secret nor any text from a server can end up in the status of a job. This module exports only
+what the manager needs.
+"""
+
+from pysedna.sedna.downloader.hub_url import URL_SYNTAX, ModelUrl, parse_hub_url
+from pysedna.sedna.downloader.outcome import TOKEN, Failure, Report
+from pysedna.sedna.downloader.settings import SETTINGS, WORKER_PREFIX
+
+__all__ = ["SETTINGS", "TOKEN", "URL_SYNTAX", "WORKER_PREFIX", "Failure", "ModelUrl", "Report", "parse_hub_url"]

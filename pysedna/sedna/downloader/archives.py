@@ -1,0 +1,87 @@
+"""Unpacks tar and zip archives from `s3`, `http` and `https` URLs, as Sedna does.
+
+Only directories and regular files are created, so nothing can be written through a link to a place outside the download
+directory. A link to a file in the same archive becomes a copy of that file.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import lzma
+import posixpath
+import tarfile
+import zipfile
+import zlib
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import IO, NamedTuple
+
+from pysedna.sedna.downloader.listing import File, checked_path
+from pysedna.sedna.downloader.outcome import DownloadError, Failure
+
+_TAR = (".tar", ".tar.gz", ".tgz", ".taz", ".tz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz")
+_CHUNK = 1 << 20  # bytes
+# `tarfile` raises KeyError for a link to a missing member. RuntimeError means a loop of links, or an encrypted member.
+_DAMAGED = (tarfile.TarError, zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, KeyError, RuntimeError)
+
+
+class _Member(NamedTuple):
+    name: str
+    content: IO[bytes] | None  # None for a directory
+    is_executable: bool = False
+
+
+def is_archive(name: str) -> bool:
+    """Return whether a file with this name is unpacked."""
+    return name.lower().endswith((*_TAR, ".zip"))
+
+
+def unpack(archive: Path, name: str, directory: Path, folder: str, room: int) -> list[File]:
+    """Unpack an archive into `directory / folder`, and return its files with paths relative to `directory`.
+
+    :param name: the name of the archive on the server, which determines the format.
+    :param room: the number of bytes that the files may have in total.
+    :raises DownloadError: the archive is damaged or too large, or has a member that is not allowed.
+    """
+    members: Callable[[Path], Iterator[_Member]] = _tar_members if name.lower().endswith(_TAR) else _zip_members
+    files = []
+    try:
+        for member in members(archive):
+            if member.content is not None:
+                files.append(_write(member, member.content, directory, checked_path(folder + member.name), room))
+                room -= files[-1].size
+            elif posixpath.normpath(member.name).strip("/") not in ("", "."):
+                (directory / checked_path(folder + member.name)).mkdir(parents=True, exist_ok=True)
+    except _DAMAGED as error:
+        raise DownloadError(Failure.INCOMPLETE, f"cannot unpack {name}: {error}") from None
+    return files
+
+
+def _write(member: _Member, content: IO[bytes], directory: Path, path: str, room: int) -> File:
+    target, hash = directory / path, hashlib.sha256()
+    target.parent.mkdir(parents=True, exist_ok=True)
+    target.unlink(missing_ok=True)  # an existing file may be a hard link to a blob
+    with content, target.open("wb") as file:
+        while chunk := content.read(_CHUNK):
+            if file.tell() + len(chunk) > room:
+                raise DownloadError(Failure.NO_SPACE, f"the disk has too little free space to unpack {path}")
+            file.write(chunk)
+            hash.update(chunk)
+        if member.is_executable:
+            target.chmod(0o755)
+        return File(path, file.tell(), hash.hexdigest())
+
+
+def _tar_members(archive: Path) -> Iterator[_Member]:
+    with tarfile.open(archive, encoding="utf-8") as tar:
+        for member in tar:
+            content = tar.extractfile(member)
+            if content is None and not member.isdir():
+                raise tarfile.TarError(f"{member.name!r} is neither a directory, a file nor a link to a file")
+            yield _Member(member.name, content, bool(member.mode & 0o100))
+
+
+def _zip_members(archive: Path) -> Iterator[_Member]:
+    with zipfile.ZipFile(archive) as zip:
+        for member in zip.infolist():
+            yield _Member(member.filename, None if member.is_dir() else zip.open(member))

@@ -1,0 +1,26 @@
+"""The environment variables that a download takes over from its worker: the hub, the proxy and the certificates."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import MutableMapping
+from pathlib import Path
+
+SETTINGS = re.compile(r"HF_ENDPOINT|SSL_CERT_(FILE|DIR)|(?i:(https?|all|no)_proxy)")
+WORKER_PREFIX = "WORKER_"
+"""The prefix with which the init container gets the variables from the worker's `envFrom`.
+
+The manager does not know which variables such a ConfigMap or Secret holds. Without the prefix, a variable like `PATH`
+or `AWS_PROFILE` could break the download.
+"""
+
+
+def adopt_settings(environment: MutableMapping[str, str]) -> None:
+    """Make the worker's settings effective. As in the worker, a variable from `env` overrides one from `envFrom`."""
+    for name, value in list(environment.items()):
+        if SETTINGS.fullmatch(setting := name.removeprefix(WORKER_PREFIX)):
+            environment.setdefault(setting, value)
+    # The init container has another image and other mounts than the worker, so these paths might not exist here.
+    for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"):
+        if not Path(environment.get(name, "")).exists():
+            del environment[name]

@@ -1,0 +1,158 @@
+"""The source for `http` and `https` URLs, and the HTTP client that the source for hubs uses too.
+
+A presigned URL allows only GET, so the lookup requests the first byte of the file instead of sending HEAD. The answer
+has the size and the version of the file. Every later answer must have the same size and version.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+import uuid
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager, suppress
+from email.utils import parsedate_to_datetime
+from urllib.parse import urlsplit
+
+import httpx2
+
+from pysedna.sedna.downloader.archives import is_archive
+from pysedna.sedna.downloader.checksums import stated_checksums
+from pysedna.sedna.downloader.listing import File, Listing, Origin, checked_path, fingerprint
+from pysedna.sedna.downloader.outcome import ChangedError, DownloadError, Failure, UnreachableError
+from pysedna.sedna.downloader.transfer import (
+    CONNECT_SECONDS,
+    SILENCE_SECONDS,
+    Part,
+    patiently,
+    range_start,
+    status_error,
+)
+
+# The query parameters with which S3, CloudFront, Google Cloud Storage and Azure sign a URL. They select no file.
+_SIGNATURE = re.compile(
+    r"(?i:x-(amz|goog)-[\w-]+|AWSAccessKeyId|GoogleAccessId|Signature|Expires|Policy|Key-Pair-Id)="
+    r"|(sig|se|st|sp|spr|sr|sv|sk(oid|tid|t|e|s|v))="
+)
+_STARTS_OF_HTML = (b"<", b" ", b"\t", b"\r", b"\n", b"\xef")  # the last byte starts a byte order mark
+
+
+class WebSource:
+    """The file at a URL."""
+
+    def __init__(self, url: str) -> None:
+        self._url, self._name = url, posixpath.basename(urlsplit(url).path)
+        self.identity, self.revision = fingerprint(url), ""
+        if not self._name:
+            raise DownloadError(Failure.NO_FILES, "the URL must end with the name of a file")
+
+    def look_up(self) -> Listing:
+        """Return a listing with the current version of the file."""
+        return Listing.without_commit(self.identity, [patiently(self._look_up)])
+
+    @asynccontextmanager
+    async def read(self, listing: Listing, file: File, offset: int) -> AsyncIterator[Part]:
+        """Yield the bytes of the file from `offset` on, or from its start."""
+        version = file.origin.version if file.origin else ""
+        if offset and not version:
+            raise ChangedError(f"{file.path} cannot be resumed, because the server does not state its version")
+        resumed = {"Range": f"bytes={offset}-", "If-Range": version} if offset and file.has_size else {}
+        async with self._open(resumed) as (response, chunks):
+            if response.status_code not in ((200, 206) if resumed else (200,)):
+                raise status_error(response.status_code, f"HTTP status {response.status_code}")
+            # Some servers ignore If-Range, so compare the versions here too.
+            size, headers = _size(response), response.headers
+            is_same = not version or version in (headers.get("etag"), headers.get("last-modified"))
+            if not is_same or (file.has_size and size not in (None, file.size)):
+                raise ChangedError(f"{file.path} has changed on the server")
+            if size is None and not file.has_size and "chunked" not in headers.get("transfer-encoding", "").lower():
+                message = "the server states no length and sends no chunks, so a cut download would go unnoticed"
+                raise DownloadError(Failure.INCOMPLETE, message)
+            start = range_start(headers) if response.status_code == 206 else 0
+            if start is None:
+                raise UnreachableError("the answer is not the requested part of the file")
+            yield Part(start, chunks, stated_checksums(response.status_code, headers))
+
+    async def _look_up(self) -> File:
+        for headers in ({"Range": "bytes=0-0"}, {}):  # an empty file has no first byte, and gets the status 416
+            async with self._open(headers) as (response, _):
+                if response.status_code != 416:
+                    break
+        if response.status_code not in (200, 206):
+            raise status_error(response.status_code, f"HTTP status {response.status_code}")
+        size, version = _size(response), _version(response.headers)
+        # If the server states no version, no cached file is known to be current, so the file gets a new name.
+        name = fingerprint(_without_secrets(self._url), response.url.path, version or uuid.uuid4().hex, size)
+        origin = Origin("", version, size is not None, "" if is_archive(self._name) else None)
+        return File(checked_path(self._name), size or 0, name, origin)
+
+    @asynccontextmanager
+    async def _open(self, headers: Mapping[str, str]) -> AsyncIterator[tuple[httpx2.Response, AsyncIterator[bytes]]]:
+        """Yield a response and its body. Raises UnreachableError for a web page, such as that of a captive portal."""
+        async with get(self._url, {"Accept-Encoding": "identity", **headers}) as response:
+            rest = response.aiter_raw()
+            # Some servers declare every file as HTML, so look at the first byte too.
+            is_start = response.status_code == 200 or range_start(response.headers) == 0
+            is_suspect = is_start and is_web_page(response) and not self._name.endswith((".html", ".htm"))
+            first = await anext(rest, b"") if is_suspect else b""
+            if first.startswith(_STARTS_OF_HTML):
+                raise UnreachableError("the answer is a web page instead of the file")
+
+            async def chunks() -> AsyncIterator[bytes]:
+                yield first
+                async for chunk in rest:
+                    yield chunk
+
+            yield response, chunks()
+
+
+@asynccontextmanager
+async def get(url: str, headers: Mapping[str, str]) -> AsyncIterator[httpx2.Response]:
+    """Yield the response to a GET request, after redirects. Raises UnreachableError, also while the body is read."""
+    try:
+        async with _new_client() as client, client.stream("GET", url, headers=headers) as response:
+            yield response
+    except httpx2.InvalidURL:  # do not report the exception's message, which may quote a password
+        raise UnreachableError("its address is not a valid URL") from None
+    except httpx2.HTTPError as error:
+        raise UnreachableError(f"{type(error).__name__} {error}".strip()) from None
+
+
+def is_web_page(response: httpx2.Response) -> bool:
+    """Return whether a response declares its body as HTML."""
+    return response.headers.get("Content-Type", "").startswith("text/html")
+
+
+def _new_client() -> httpx2.AsyncClient:
+    try:
+        return httpx2.AsyncClient(
+            timeout=httpx2.Timeout(SILENCE_SECONDS, connect=CONNECT_SECONDS), follow_redirects=True
+        )
+    except (httpx2.InvalidURL, ValueError, ImportError):  # hide the exception, which may quote the proxy's password
+        raise UnreachableError("a proxy variable is not a valid http:// or https:// URL") from None
+
+
+def _size(response: httpx2.Response) -> int | None:
+    """Return the size of the whole file, or None if the response does not state the size."""
+    is_part = response.status_code == 206
+    size = response.headers.get("content-range" if is_part else "content-length", "").rpartition("/")[2]
+    return int(size) if re.fullmatch(r"[0-9]{1,18}", size) else None
+
+
+def _version(headers: Mapping[str, str]) -> str:
+    """Return a value that changes whenever a byte of the file changes, or "" if the headers have no such value."""
+    if (etag := headers.get("etag", "")) and etag.isascii() and not etag.startswith("W/"):
+        return etag
+    # A modification time has whole seconds. A file that was written in the current second may be written again without
+    # getting a new time.
+    with suppress(KeyError, TypeError, ValueError):
+        if parsedate_to_datetime(headers["last-modified"]) < parsedate_to_datetime(headers["date"]):
+            return headers["last-modified"]
+    return ""
+
+
+def _without_secrets(url: str) -> tuple[object, ...]:
+    """Return the parts of a URL that select a file, so that a new signature or password causes no new download."""
+    parts = urlsplit(url)
+    query = [parameter for parameter in parts.query.split("&") if not _SIGNATURE.match(parameter)]
+    return parts.scheme, parts.username, parts.netloc.rpartition("@")[2], parts.path, query

@@ -1,0 +1,194 @@
+"""Builds the init containers that run `pysedna.sedna.downloader`, and interprets their statuses.
+
+Each URL has its own init container, which gets only the credentials for that URL. Only these containers mount the
+cache. The cache is a directory on the node, and each namespace has its own cache. All caches are below a system
+directory that users may not mount in their pod templates. So a user cannot read or change the cache of another
+namespace.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from informers import Object
+from pysedna.sedna.downloader import SETTINGS, TOKEN, WORKER_PREFIX, Failure, Report, parse_hub_url
+from pysedna.sedna.jobs.children.environment import Variable, literal, merge_variables
+from pysedna.sedna.jobs.children.problems import (
+    DOWNLOAD_FAILED,
+    MODEL_INVALID,
+    MODEL_NOT_FOUND,
+    NO_SPACE,
+    TOKEN_REJECTED,
+    Problem,
+)
+
+DOWNLOADER_IMAGE = "pysedna-downloader:0.1.0"
+DOWNLOADS = "/downloads"
+DOWNLOAD_VOLUME = "sedna-storage-initializer"
+NODE_CACHES = "/var/lib/pysedna/hub"  # with another path, every node would download its models again
+_CACHE_MOUNT = {"name": "sedna-download-cache", "mountPath": "/download-cache"}
+_CONTAINER_PREFIX = "sedna-download-"
+# A pod outlives an upgrade of the manager, so its containers may have the name that an earlier manager has given them.
+_CONTAINER_NAME = re.compile(rf"({_CONTAINER_PREFIX}|hub-download-)\d+")
+_FAILURES: Mapping[int, Problem] = {
+    Failure.NOT_FOUND: Problem(DOWNLOAD_FAILED, "the file does not exist"),
+    Failure.REJECTED: Problem(
+        DOWNLOAD_FAILED, "access is denied; check the credentials, and whether the URL has expired"
+    ),
+    Failure.INCOMPLETE: Problem(DOWNLOAD_FAILED, "the files have not arrived; see the container's log"),
+    Failure.NO_SPACE: Problem(NO_SPACE, "the disk of the node is too full; see the container's log"),
+}
+_HUB_FAILURES: Mapping[int, Problem] = {
+    **_FAILURES,
+    Failure.NOT_FOUND: Problem(
+        MODEL_NOT_FOUND, "the hub has no such model or revision, or the model is private and needs a token"
+    ),
+    Failure.REJECTED: Problem(
+        TOKEN_REJECTED, f"the hub denies access; check {TOKEN} in the Secret that credentialName names"
+    ),
+    Failure.NO_FILES: Problem(
+        MODEL_INVALID, "no file matches the URL or the format of the Model; the container's log lists the files"
+    ),
+    Failure.AMBIGUOUS: Problem(
+        MODEL_INVALID, "the weights exist in several precisions; add one of the files in the container's log to the URL"
+    ),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Download:
+    """The task of one init container: to put the files behind `url` into `directory`.
+
+    :param is_index: download the files that the file at `url` lists. `url` may then be a path in one of the `mounts`.
+    :param format: for an `hf` URL, the format of the weights.
+    """
+
+    url: str
+    directory: str
+    is_index: bool = False
+    format: str = ""
+    credentials: Sequence[Variable] = ()
+    mounts: Sequence[Mapping[str, Any]] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Downloader:
+    """The settings for the init containers that download models and data.
+
+    `image` is the image of the init containers. `namespace` selects the cache that they mount from the node. If
+    `namespace` is None, each pod has a private cache instead.
+    """
+
+    image: str = DOWNLOADER_IMAGE
+    namespace: str | None = None
+
+    def volumes(self) -> list[dict[str, Any]]:
+        """Return the volume for the pod's downloads, and the hostPath volume of the node's cache if that is used."""
+        source = {"path": f"{NODE_CACHES}/{self.namespace}", "type": "DirectoryOrCreate"}
+        cache = [{"name": _CACHE_MOUNT["name"], "hostPath": source}] if self.namespace else []
+        return [{"name": DOWNLOAD_VOLUME, "emptyDir": {}}, *cache]
+
+    def container(self, index: int, download: Download) -> dict[str, Any]:
+        """Return the init container for a download. The function `for_worker` adapts the container to a worker."""
+        name = f"{_CONTAINER_PREFIX}{index}"
+        cache = _CACHE_MOUNT["mountPath"] if self.namespace else f"{DOWNLOADS}/.cache"
+        state, report = f"{DOWNLOADS}/.{name}.state", f"{DOWNLOADS}/.{name}"
+        args = [download.url, cache, download.directory, state, *(["--index"] if download.is_index else [])]
+        is_on_hub = parse_hub_url(download.url) is not None
+        if is_on_hub:
+            args += [f"--format={download.format}", "--report", report]
+        return {
+            "name": name,
+            "image": self.image,
+            "imagePullPolicy": "IfNotPresent",
+            "command": ["python", "-m", "pysedna.sedna.downloader"],
+            "args": [*map(literal, args)],
+            **({"env": [*download.credentials]} if download.credentials else {}),
+            # An index on the node may belong to another user, so its reader keeps the capabilities of the worker.
+            **({} if download.mounts else {"securityContext": {"capabilities": {"drop": ["ALL"]}}}),
+            **({"terminationMessagePath": report} if is_on_hub else {}),
+            "terminationMessagePolicy": "FallbackToLogsOnError",
+            "volumeMounts": [
+                {"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS},
+                *([_CACHE_MOUNT] if self.namespace else []),
+                *download.mounts,
+            ],
+        }
+
+
+def runs_downloader(container: Mapping[str, Any]) -> bool:
+    """Return whether a container runs our download program. The argument is the container's spec or its status."""
+    return _CONTAINER_NAME.fullmatch(str(container.get("name"))) is not None
+
+
+def is_hub_download(container: Mapping[str, Any]) -> bool:
+    """Return whether the spec of a container from `Downloader.container` has an `hf` URL."""
+    return parse_hub_url(container["args"][0]) is not None
+
+
+def failure_of(url: str, code: int) -> Problem | None:
+    """Return what an exit code of our download program means, or None if the code has no fixed meaning."""
+    return (_HUB_FAILURES if parse_hub_url(url) else _FAILURES).get(code)
+
+
+def uses_node_cache(pod_spec: Mapping[str, Any]) -> bool:
+    """Return whether a pod mounts the directory in which its node caches downloads."""
+    sources = (volume.get("hostPath") for volume in pod_spec.get("volumes") or ())
+    return any(isinstance(each, Mapping) and str(each.get("path")).startswith(f"{NODE_CACHES}/") for each in sources)
+
+
+def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, Any]], worker: str) -> dict[str, Any]:
+    """Return `download` with the endpoint, certificate and proxy variables copied from the worker's `containers`.
+
+    :param worker: a name that identifies the worker, and is the same for all its pods. For each such name, the node's
+        cache keeps the files that were downloaded last.
+    """
+    given = {variable.get("name"): variable for container in containers for variable in container.get("env") or ()}
+    # A value can refer to an earlier variable as $(NAME), for example to take the proxy's password from a Secret.
+    needed = {str(name) for name in given if SETTINGS.fullmatch(str(name))}
+    for name, variable in reversed(given.items()):
+        if name in needed:
+            needed.update(re.findall(r"\$\(([^()]+)\)", str(variable.get("value"))))
+    env = merge_variables([variable for name, variable in given.items() if name in needed], download.get("env", ()))
+    env_from = [
+        {**source, "prefix": f"{WORKER_PREFIX}{source.get('prefix') or ''}"}
+        for container in containers
+        for source in container.get("envFrom") or ()
+        if isinstance(source, Mapping)
+    ]
+    args = [*download["args"], f"--worker={worker}/{download['name']}"]
+    return {**download, "args": args, **({"env": env} if env else {}), **({"envFrom": env_from} if env_from else {})}
+
+
+def downloaded_commits(pod: Object) -> dict[str, Report]:
+    """Return the commit that a pod has downloaded for each of its `hf://` URLs."""
+    containers = (pod.get("spec") or {}).get("initContainers") or ()
+    urls = {container.get("name"): container["args"][0] for container in containers if container.get("args")}
+    return {urls[name]: report for name, report in _reports(pod).items() if parse_hub_url(urls.get(name, ""))}
+
+
+def has_other_commit(pod: Object, manifest: Mapping[str, Any]) -> bool:
+    """Return whether the commit that a pod has downloaded differs from the commit that `manifest` asks for.
+
+    When a job starts, each of its pods separately asks the hub which commit the model's branch points to. If the branch
+    moves between these requests, the pods get different commits.
+    """
+    reports = _reports(pod)
+    return any(
+        (url := parse_hub_url(container["args"][0])) is not None and url.is_commit and url.revision != report.commit
+        for container in manifest["spec"].get("initContainers") or ()
+        if (report := reports.get(container.get("name"))) is not None and container.get("args")
+    )
+
+
+def _reports(pod: Object) -> dict[str | None, Report]:
+    """Return the parsed termination message of each hub download that has succeeded, by container name."""
+    return {
+        status["name"]: report
+        for status in filter(runs_downloader, (pod.get("status") or {}).get("initContainerStatuses") or ())
+        if (ended := (status.get("state") or {}).get("terminated")) and not ended.get("exitCode")
+        if (report := Report.parse(str(ended.get("message"))))
+    }
