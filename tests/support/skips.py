@@ -11,6 +11,7 @@ MISSING = {
     r"kubectl": "kubectl (`make kube` installs it)",
     r"install-kube|etcdctl|rattler": "a real control plane (`make kube` installs it)",
     r"chromium": "Chromium (Debian: apt install chromium)",
+    r"minio": "MinIO (conda-forge: minio-server)",
     r"no go on": "Go",
     r"libbpf is missing": "libbpf (Debian: apt install libbpf1)",
     r"SEDNA_[A-Z]+|KATALYST_PROTO|RELEASES": "files or programs of other projects (docs/internals/tests.md)",
