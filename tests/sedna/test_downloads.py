@@ -149,6 +149,22 @@ def test_every_download_gets_the_cache_and_the_proxy_of_the_worker(url: str) -> 
     assert spec["volumes"][-1]["hostPath"]["path"] == "/var/lib/pysedna/hub/default"
 
 
+@pytest.mark.parametrize(
+    ("paths", "root"),
+    [
+        (["/downloads"], "/sedna-downloads"),
+        (["/downloads/host/"], "/sedna-downloads"),
+        (["/downloads", "/sedna-downloads"], "/sedna-downloads_"),
+        (["/downloads-of-mine"], "/downloads"),
+    ],
+)
+def test_a_volume_of_the_template_does_not_hide_the_model(paths: list[str], root: str) -> None:
+    own = [{"name": "mine", "mountPath": path} for path in paths]
+    (worker,) = pod_of_job(url="https://host/m.onnx", volumeMounts=own)["spec"]["containers"]
+    assert worker["volumeMounts"] == [*own, {"name": "sedna-storage-initializer", "mountPath": root, "readOnly": True}]
+    assert {"name": "MODEL_URL", "value": f"{root}/host/m.onnx"} in worker["env"]
+
+
 def ended_download(name: str, args: list[str], **terminated: object) -> Object:
     status = {"name": name, "state": {"terminated": terminated}}
     return Object.from_dict(

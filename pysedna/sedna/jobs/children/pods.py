@@ -6,7 +6,6 @@ always produces the same pod. The returned manifests share nested objects with t
 
 from __future__ import annotations
 
-import posixpath
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -14,7 +13,7 @@ from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.downloads import for_worker
 from pysedna.sedna.jobs.children.environment import Variable, merge_variables
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.storage import Storage
+from pysedna.sedna.jobs.children.storage import Storage, mount_path
 
 # These annotations tell `apply_children` to keep a child instead of deleting it. A worker's pod must be replaceable and
 # must be deleted with its job, so the annotations are not copied from the template to the pod.
@@ -80,19 +79,15 @@ def bare_pod(job: Job[Any], name: str, template: Mapping[str, Any]) -> dict[str,
 
 
 def _container(container: Mapping[str, Any], environment: Sequence[Variable], storage: Storage) -> dict[str, Any]:
-    result = dict(container)
+    result, mounts = dict(container), [*(container.get("volumeMounts") or ())]
+    storage = storage.beside(mounts)
     # Do not set an empty `env`. The API server drops empty lists, so the stored pod would differ from the manifest.
     if env := merge_variables(container.get("env") or (), [*environment, *storage.environment]):
         result["env"] = env
-    mounts = [*(container.get("volumeMounts") or ())]
-    taken = {_path(mount) for mount in mounts}
+    taken = {mount_path(mount) for mount in mounts}
     # The API server rejects two mounts with the same path. So if the user's template already mounts something at a
     # path, do not add the manager's mount for that path.
-    mounts += [mount for mount in storage.mounts if _path(mount) not in taken]
+    mounts += [mount for mount in storage.mounts if mount_path(mount) not in taken]
     if mounts:
         result["volumeMounts"] = mounts
     return result
-
-
-def _path(mount: Mapping[str, Any]) -> str:
-    return posixpath.normpath(str(mount.get("mountPath", "")))

@@ -40,6 +40,7 @@ ENDPOINT_ANNOTATION = "s3-endpoint"
 HTTPS_ANNOTATION = "s3-usehttps"
 _DOWNLOADABLE = ("s3", "http", "https")
 _DEFAULT_DOWNLOADER = Downloader()
+_OTHER_DOWNLOADS = "/sedna-downloads"
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +87,28 @@ class Storage:
     environment: Sequence[Variable] = ()
     init_containers: Sequence[dict[str, Any]] = ()
 
+    def beside(self, mounts: Iterable[Mapping[str, Any]]) -> Storage:
+        """Return the storage for a container whose template has these mounts.
+
+        A volume of the template at or below `/downloads` would hide downloaded files. The container then gets the
+        downloads at another path.
+        """
+        taken = {mount_path(mount).split("/")[1] for mount in mounts if mount.get("name") != DOWNLOAD_VOLUME}
+        root = DOWNLOADS
+        while root.lstrip("/") in taken:
+            root = _OTHER_DOWNLOADS if root == DOWNLOADS else f"{root}_"
+        if root == DOWNLOADS:
+            return self
+        start = re.compile(rf"(?:^|(?<=;)){DOWNLOADS}(?=/)")
+        return replace(
+            self,
+            mounts=[{**each, "mountPath": root} if each["name"] == DOWNLOAD_VOLUME else each for each in self.mounts],
+            environment=[
+                {**each, "value": start.sub(root, each["value"])} if "value" in each else each
+                for each in self.environment
+            ],
+        )
+
 
 @dataclass(frozen=True, slots=True)
 class _Location:
@@ -117,6 +140,11 @@ def credential(secret: str, annotations: Mapping[str, str]) -> Credential | Prob
         )
     scheme = "http" if annotations.get(HTTPS_ANNOTATION) == "0" else "https"
     return Credential(secret, f"{scheme}://{endpoint}")
+
+
+def mount_path(mount: Mapping[str, Any]) -> str:
+    """Return the normalized, absolute path of a volume mount."""
+    return posixpath.normpath("/" + str(mount.get("mountPath", "")).lstrip("/"))
 
 
 def needs_credential(url: str, *, indirect: bool = False) -> bool:
