@@ -50,7 +50,7 @@ class Eviction:
     def problem(self) -> Problem:
         """What the status and the events say about the eviction."""
         repeated = f"the worker was stopped {self.count} times in a row, so it is replaced after {self.delay:g} s"
-        return Problem(EVICTED, f"{self.message}; {repeated if self.delay else 'it is replaced'}")
+        return Problem(EVICTED, f"{self.message}; {repeated}" if self.delay else self.message)
 
 
 @dataclass(frozen=True, slots=True)
