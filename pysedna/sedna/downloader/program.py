@@ -10,6 +10,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from informers.redaction import redact
 from informers.support import redact_url
 from pysedna.sedna.downloader.blob import Blob
@@ -39,10 +41,10 @@ def main(arguments: Sequence[str]) -> int:
         open_cache = partial(_open_cache, given.cache, given.state)
         source: Callable[[], Source | None]
         if given.index:
-            source = partial(_index_source, given.url, given.state, open_cache(f"{given.worker}/index"))
+            source = partial(_index_source, given.url, given.state, open_cache(f"{given.worker}/index"), given.edition)
         else:
             source = partial(_source, given.url, given.format, given.state)
-        report = download(source, open_cache(given.worker), copy)
+        report = download(source, open_cache(given.worker), copy, given.edition)
         if given.report:
             given.report.write_text(str(report))
     except DownloadError as error:
@@ -55,10 +57,11 @@ def main(arguments: Sequence[str]) -> int:
     return 0
 
 
-def download(open_source: Callable[[], Source | None], cache: Cache, copy: PodCopy) -> Report:
+def download(open_source: Callable[[], Source | None], cache: Cache, copy: PodCopy, edition: str) -> Report:
     """Give the pod its copy of the files of a source. Raises DownloadError or OSError.
 
     :param open_source: returns the source, or None if there is nothing to download.
+    :param edition: an earlier download can stand in for an unavailable source only if it had the same edition.
     """
     # The pod may already have a complete copy, because a kubelet runs a pod's init containers again after the node has
     # rebooted. Keep that copy, so that the pod needs no network, and its files do not change if the source has changed.
@@ -69,28 +72,29 @@ def download(open_source: Callable[[], Source | None], cache: Cache, copy: PodCo
         return Report(nothing.commit)
     for _ in range(_ATTEMPTS - 1):
         try:
-            return _use_source(source, cache, copy)
+            return _use_source(source, cache, copy, edition)
         except ChangedError as error:
             _log(f"{error}; starting again")
-    return _use_source(source, cache, copy)
+    return _use_source(source, cache, copy, edition)
 
 
-def _use_source(source: Source, cache: Cache, copy: PodCopy) -> Report:
+def _use_source(source: Source, cache: Cache, copy: PodCopy, edition: str) -> Report:
+    identity = fingerprint(source.identity, edition) if edition else source.identity
     try:
-        listing = source.look_up()
+        listing = replace(source.look_up(), source=identity)
     except UnavailableError as error:
         _log(f"{error}; looking for an earlier download")
-        if (report := _use_earlier_download(source, cache, copy)) is None:
+        if (report := _use_earlier_download(identity, source.revision, cache, copy)) is None:
             raise DownloadError(error.failure, f"{error}, and the node has no usable copy") from None
         return report
     copy.install(listing, cache, Transfer(source, listing, free_bytes(cache.directory), _log).fetch)
     return Report(listing.commit)
 
 
-def _use_earlier_download(source: Source, cache: Cache, copy: PodCopy) -> Report | None:
+def _use_earlier_download(identity: str, revision: str, cache: Cache, copy: PodCopy) -> Report | None:
     """Install the newest complete download of the same URL from the cache. Return None if there is no such download."""
     for listing in cache.complete_listings():
-        if listing.answers(source.identity, source.revision):
+        if listing.answers(identity, revision):
             try:
                 copy.install(listing, cache, _fail)
             except DownloadError as error:
@@ -118,7 +122,7 @@ def _s3_source(url: str, state: Path, entries: Sequence[str] | None = None) -> S
     return S3Source(url, state, _log, entries)
 
 
-def _index_source(url: str, state: Path, cache: Cache) -> Source | None:
+def _index_source(url: str, state: Path, cache: Cache, edition: str) -> Source | None:
     """Return the source of the files that an index lists, or None if the index lists no files in an S3 store.
 
     The first line of an index is the URL of a folder, and each other line is a path in that folder.
@@ -126,7 +130,7 @@ def _index_source(url: str, state: Path, cache: Cache) -> Source | None:
     index = Path(url)
     if not url.startswith("/"):
         copy = PodCopy(fingerprint(url), state / "index", state / "index.state")
-        download(partial(_source, url, "", state), cache, copy)
+        download(partial(_source, url, "", state), cache, copy, edition)
         paths = copy.paths()
         paths = [path for path in paths if path.name == index.name] or paths
         if len(paths) != 1:
@@ -154,6 +158,7 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--index", action="store_true", help="the URL, which may be a path, names a list of files")
     parser.add_argument("--format", default="", help="chooses the files on a hub, unless the URL names them")
     parser.add_argument("--worker", help="the cache keeps one download for each worker; by default, for each URL")
+    parser.add_argument("--edition", default="", help="changes whenever the files at the URL are overwritten")
     parser.add_argument("--report", type=Path, help="the file for the termination message of a download from a hub")
     given = parser.parse_args(arguments)
     if not (parse_hub_url(given.url) or _URL.match(given.url) or (given.index and given.url.startswith("/"))):

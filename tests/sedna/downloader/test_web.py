@@ -132,6 +132,14 @@ def test_without_the_server_a_pod_gets_the_earlier_download_of_exactly_its_url(
     assert "s3cret" not in "".join(capfd.readouterr())
 
 
+def test_without_the_server_a_pod_gets_no_download_of_an_earlier_edition(web: WebServer, site: Site) -> None:
+    site.start("first", web.url, "--edition=1")
+    web.status = 503
+    assert [site.start(f"pod-{each}", web.url, f"--edition={each}") for each in "12"] == [MODEL, Failure.INCOMPLETE]
+    web.status = None
+    assert (site.start("pod-2", web.url, "--edition=2"), web.sent) == (MODEL, len(LARGE))
+
+
 def test_the_cache_holds_no_secret_of_a_url(web: WebServer, site: Site) -> None:
     assert site.start("pod", web.url.replace("//", "//me:s3cret@").replace("/dir", "/moved") + "?t=s3cret") == MODEL
     assert web.requests[-1] == ("/m.bin?t=s3cret", f"Basic {base64.b64encode(b'me:s3cret').decode()}")

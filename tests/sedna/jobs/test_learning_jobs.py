@@ -14,7 +14,9 @@ from informers import Lister, Object, ObjectKey
 from informers.errors import ForbiddenError
 from pysedna.cli.sedna.validate import command as validate
 from pysedna.sedna.edge import EdgeObject, Key
+from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import Job, read_job
+from pysedna.sedna.jobs.incremental_learning import INCREMENTAL_LEARNING
 from pysedna.sedna.jobs.learning.workers import input_at
 from pysedna.sedna.jobs.lifelong_learning import LIFELONG_LEARNING
 from tests.sedna.jobs import make, world
@@ -247,6 +249,21 @@ def test_a_pod_that_its_node_has_stopped_is_replaced_within_the_round(learning_s
     scene.cluster.patch(world.POD, pod, {"status": {"phase": "Failed", "reason": "Terminated"}}, subresource="status")
     scene.pass_time(2)
     assert (scene.state(), scene.pods()[pod]["metadata"]["uid"] != evicted) == ("Train/Running", True)
+
+
+def test_a_worker_does_not_fall_back_on_files_that_its_job_has_overwritten(learning_scene: NewScene) -> None:
+    def editions() -> list[str]:
+        job = read_job(Object.from_dict(scene.cluster.find(scene.kind, "a")), INCREMENTAL_LEARNING.spec)
+        return [worker.edition for worker in INCREMENTAL_LEARNING.workers(job, JobOptions())]
+
+    scene = running(learning_scene())
+    scene.until(lambda: scene.state() == "Train/Running")
+    first = editions()
+    scene.cluster.set_phase("a-train-0", "Failed")
+    scene.until(lambda: scene.state() == "Train/Waiting")
+    assert [new != old for new, old in zip(editions(), first, strict=True)] == [True, True, False]
+    scene.until(lambda: scene.rounds() == 1)
+    assert editions()[2] != first[2]
 
 
 def test_a_failed_worker_starts_the_round_again_after_a_pause(learning_scene: NewScene) -> None:

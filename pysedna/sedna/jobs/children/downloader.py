@@ -75,6 +75,19 @@ class Download:
 
 
 @dataclass(frozen=True, slots=True)
+class CacheUser:
+    """How a worker uses the node's cache.
+
+    :param name: identifies the worker, and is the same for all its pods. For each such name, the cache keeps the files
+        that were downloaded last.
+    :param edition: see `Worker.edition`.
+    """
+
+    name: str = ""
+    edition: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class Downloader:
     """The settings for the init containers that download models and data.
 
@@ -140,12 +153,8 @@ def uses_node_cache(pod_spec: Mapping[str, Any]) -> bool:
     return any(isinstance(each, Mapping) and str(each.get("path")).startswith(f"{NODE_CACHES}/") for each in sources)
 
 
-def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, Any]], worker: str) -> dict[str, Any]:
-    """Return `download` with the endpoint, certificate and proxy variables copied from the worker's `containers`.
-
-    :param worker: a name that identifies the worker, and is the same for all its pods. For each such name, the node's
-        cache keeps the files that were downloaded last.
-    """
+def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, Any]], user: CacheUser) -> dict[str, Any]:
+    """Return `download` with the endpoint, certificate and proxy variables copied from the worker's `containers`."""
     given = {variable.get("name"): variable for container in containers for variable in container.get("env") or ()}
     # A value can refer to an earlier variable as $(NAME), for example to take the proxy's password from a Secret.
     needed = {str(name) for name in given if SETTINGS.fullmatch(str(name))}
@@ -159,7 +168,8 @@ def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, An
         for source in container.get("envFrom") or ()
         if isinstance(source, Mapping)
     ]
-    args = [*download["args"], f"--worker={worker}/{download['name']}"]
+    args = [*download["args"], f"--worker={user.name}/{download['name']}"]
+    args += [literal(f"--edition={user.edition}")] if user.edition else []
     return {**download, "args": args, **({"env": env} if env else {}), **({"envFrom": env_from} if env_from else {})}
 
 

@@ -16,7 +16,7 @@ from typing import Any
 from informers import Object
 from informers.objects import exact_quantity
 from informers.support import redact_url
-from pysedna.sedna.jobs.children.downloader import failure_of, runs_downloader, with_settings
+from pysedna.sedna.jobs.children.downloader import CacheUser, failure_of, runs_downloader, with_settings
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, Problem
 
 # Sedna's init container, which a pod has if Sedna's Global Manager or an earlier version of this manager has created
@@ -27,11 +27,8 @@ _INHERITED = ("runAsUser", "runAsGroup", "runAsNonRoot", "seccompProfile", "appA
 _SMALL = {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
 
 
-def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: str) -> dict[str, Any]:
-    """Return a download container with the security context and the resources of the worker's main container.
-
-    :param worker: the name under which the node's cache keeps the worker's downloads (see `with_settings`).
-    """
+def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], user: CacheUser) -> dict[str, Any]:
+    """Return a download container with the security context and the resources of the worker's main container."""
     # Copy the settings of the worker's container that has the highest memory limit. The memory limit of a sidecar
     # container may be too low for a download.
     main = max(
@@ -51,7 +48,7 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: st
         for part in _SMALL
         if (amounts := {name: value for name, value in _field(main, "resources", part).items() if name in _SMALL[part]})
     }
-    download = with_settings(download, pod_spec["containers"], worker)
+    download = with_settings(download, pod_spec["containers"], user)
     context |= download.get("securityContext", {})
     return {**download, "securityContext": context, **({"resources": resources} if resources else {})}
 

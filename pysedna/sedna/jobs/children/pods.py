@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.children.downloader import CacheUser
 from pysedna.sedna.jobs.children.downloads import for_worker
 from pysedna.sedna.jobs.children.environment import Variable, merge_variables
 from pysedna.sedna.jobs.children.job import Job
@@ -18,6 +19,7 @@ from pysedna.sedna.jobs.children.storage import Storage, mount_path
 # These annotations tell `apply_children` to keep a child instead of deleting it. A worker's pod must be replaceable and
 # must be deleted with its job, so the annotations are not copied from the template to the pod.
 _KEEP = ("pysedna.io/keep", "helm.sh/resource-policy")
+_ANONYMOUS = CacheUser()
 
 
 def with_defaults(
@@ -44,12 +46,9 @@ def pod_template(
     own_labels: Mapping[str, str],
     environment: Sequence[Variable],
     storage: Storage,
-    cache_user: str = "",
+    cache_user: CacheUser = _ANONYMOUS,
 ) -> dict[str, Any]:
-    """Return the template of a worker's pods: `template` (see `with_defaults`) with labels, environment and storage.
-
-    :param cache_user: the name under which the node's model cache keeps the models that this worker has downloaded.
-    """
+    """Return the template of a worker's pods: `template` (see `with_defaults`) with labels, environment and storage."""
     metadata = template.get("metadata") or {}
     kept = {name: metadata[name] for name in ("annotations", "finalizers") if metadata.get(name)}
     spec = dict(template["spec"])

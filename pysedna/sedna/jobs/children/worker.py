@@ -57,6 +57,8 @@ class Worker:
     :param shape: values from the job's spec whose change must replace the worker. The template and the inputs need not
         be listed, because a change to them always replaces the worker. A change of `environment` alone does not replace
         the worker, so that a new version of the manager can set different variables without restarting workers.
+    :param edition: a value that changes whenever the job overwrites the files that the worker downloads. If a server is
+        unreachable, a new pod uses the node's earlier download only if that download had the same edition.
     :param autoscaling: the limits of a HorizontalPodAutoscaler for the worker's Deployment.
     """
 
@@ -74,6 +76,7 @@ class Worker:
     must_succeed: bool = True
     adoptable: bool = True
     shape: Any = None
+    edition: str = ""
     autoscaling: HorizontalPodAutoscaling | None = None
 
 

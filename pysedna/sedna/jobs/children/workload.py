@@ -17,6 +17,7 @@ from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.checks import PortUser, check_ports
 from pysedna.sedna.jobs.children.deployments import autoscaler, check_autoscaling, deployment
+from pysedna.sedna.jobs.children.downloader import CacheUser
 from pysedna.sedna.jobs.children.environment import variables
 from pysedna.sedna.jobs.children.exclusive import holds_exclusively
 from pysedna.sedna.jobs.children.job import Job, limits_of
@@ -172,12 +173,9 @@ def manifests(
     return children, problems
 
 
-def cache_user(job: Job[Any], worker: Worker) -> str:
-    """Return the name under which a node's model cache keeps the models of a worker.
-
-    The name stays the same when the job is edited.
-    """
-    return f"{job.kind}/{job.name}/{worker.type}"
+def cache_user(job: Job[Any], worker: Worker) -> CacheUser:
+    """Return how a worker uses the node's cache. The name stays the same when the job is edited."""
+    return CacheUser(f"{job.kind}/{job.name}/{worker.type}", worker.edition)
 
 
 def _own_labels(job: Job[Any], workload: Workload) -> dict[str, str]:

@@ -12,6 +12,7 @@ from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.stages import data_of, models_of, newest, state
 from pysedna.sedna.jobs.children import names
 from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.worker import Input, Worker
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
 
@@ -132,7 +133,14 @@ def learning_worker(
         must_succeed=ends,
         adoptable=not awaits_restart,
         shape=shape,
+        edition=spec_hash([job.uid, _attempt_of(job) if ends else deployment_of(job)]),
     )
+
+
+def _attempt_of(job: Job[Any]) -> list[Any]:
+    """Return a value that changes whenever a round starts or is repeated, which writes the round's files anew."""
+    base = data_of(newest(job.conditions, stages.TRAIN, stages.WAITING))
+    return [base.get("round"), base.get("start")]
 
 
 def deployment_of(job: Job[Any]) -> str | None:
