@@ -142,8 +142,8 @@ def test_a_rolling_update_needs_no_download_ahead_unless_its_node_has_no_room() 
     assert strategy() == "Recreate"
 
 
-@pytest.mark.parametrize(("url", "downloads"), [(OLD, 1), ("https://host/m.pb", 0)])
-def test_another_template_waits_only_for_a_download_that_the_node_keeps(url: str, downloads: int) -> None:
+@pytest.mark.parametrize(("url", "downloads"), [(OLD, 1), ("https://host/m.pb", 1), ("/models/m.pb", 0)])
+def test_another_template_waits_for_the_download_of_the_same_model(url: str, downloads: int) -> None:
     scene = Scene("JointInferenceService", url)
     scene.cluster.patch(scene.kind, "job", {"spec": {"edgeWorker": {"hardExampleMining": {"name": "other"}}}})
     scene.work()
