@@ -137,11 +137,6 @@ def runs_downloader(container: Mapping[str, Any]) -> bool:
     return _CONTAINER_NAME.fullmatch(str(container.get("name"))) is not None
 
 
-def is_hub_download(container: Mapping[str, Any]) -> bool:
-    """Return whether the spec of a container from `Downloader.container` has an `hf` URL."""
-    return parse_hub_url(container["args"][0]) is not None
-
-
 def failure_of(url: str, code: int) -> Problem | None:
     """Return what an exit code of our download program means, or None if the code has no fixed meaning."""
     return (_HUB_FAILURES if parse_hub_url(url) else _FAILURES).get(code)

@@ -25,7 +25,6 @@ from informers.kinds import DEPLOYMENT, POD
 from informers.objects import failure_message, unix_time
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.download_pods import download_pod, has_downloaded, node_constraints
-from pysedna.sedna.jobs.children.downloader import is_hub_download
 from pysedna.sedna.jobs.children.exclusive import lacks_room
 from pysedna.sedna.jobs.children.pod_state import is_active, node_name, pending_message, pod_problem
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, REJECTED, Problem, combine
@@ -84,7 +83,7 @@ def with_rollout(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
     steps = {
         workload.name: [_step(workload, storage, node, snapshot, dry_run) for node in _nodes(workload, snapshot)]
         for workload, storage in _downloading(snapshot)
-        if _must_download_first(workload, storage, snapshot)
+        if _must_download_first(workload, snapshot)
     }
     every = [step for each in steps.values() for step in each]
     waits = [snapshot.rollout.requeue_after, *(step.retry_after for step in every)]
@@ -170,17 +169,13 @@ def _has_failed(pod: Object) -> bool:
     return (pod.get("status") or {}).get("phase") == "Failed"
 
 
-def _must_download_first(workload: Workload, storage: Storage, snapshot: JobSnapshot) -> bool:
-    """Return whether an old worker is about to be stopped, and its replacement's model should be downloaded first.
+def _must_download_first(workload: Workload, snapshot: JobSnapshot) -> bool:
+    """Return whether an old worker that serves a Model is about to be stopped.
 
-    Downloading first is useful if the replacement gets a different Model. If the model is on a hub, downloading first
-    is useful even for the same Model: the branch may have moved, and the new pod template may have different settings
-    for reaching the hub.
+    Downloading first is useful even if the replacement has the same Model. The file may have changed, the node may not
+    have cached it yet, and the new pod template may have different settings for reaching the server.
     """
-    models = {models_hash(old) for old in _hashes_to_stop(workload, snapshot) - {workload.spec_hash}} - {""}
-    return bool(
-        models if any(map(is_hub_download, storage.init_containers)) else models - {models_hash(workload.spec_hash)}
-    )
+    return any(map(models_hash, _hashes_to_stop(workload, snapshot) - {workload.spec_hash}))
 
 
 def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:

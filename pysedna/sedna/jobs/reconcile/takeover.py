@@ -33,8 +33,8 @@ from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.inputs import models_hash
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
-# The spec hash of an adopted worker that runs an earlier spec or Model. The part after the "-" differs from the hash of
-# any Models (see `models_hash`), so the model of the worker's successor is downloaded before the worker is stopped.
+# The spec hash of an adopted worker that runs an earlier spec or Model. Like the hash of a worker that serves Models,
+# the value has a "-" (see `models_hash`), so the model of the successor is downloaded before the worker is stopped.
 _OUTDATED = "outdated-worker"
 # Sedna 0.6 puts this worker on the host network, where the worker reaches its local controller at localhost.
 _ON_HOST_NETWORK = ("JointInferenceService", "edge")
