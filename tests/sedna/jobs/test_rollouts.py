@@ -255,6 +255,13 @@ def test_an_error_that_hits_a_single_dry_run_does_not_cost_a_worker_the_cache(er
     assert "hostPath" in str(scene.cluster.find(world.DEPLOYMENT, "job-deployment-cloud"))
 
 
+@pytest.mark.parametrize("field", ["containers", "initContainers"])
+def test_a_template_cannot_mount_the_cache_of_the_node(field: str) -> None:
+    thief = make.container("thief", volumeMounts=[{"name": "sedna-download-cache", "mountPath": "/cache"}])
+    scene = Scene("FeatureExtractionService", template=make.template(**{field: [thief]}))
+    assert (scene.status()["reason"], scene.pods()) == ("HostPathForbidden", {})
+
+
 def test_a_job_that_is_not_allowed_gets_no_download_pod() -> None:
     scene = Scene("JointInferenceService")
     edit = {"edgeWorker": {"template": {"spec": {"serviceAccountName": "pysedna-manager"}}}}

@@ -18,6 +18,8 @@ from typing import Any
 
 from pysedna.sedna.edge.learning import hot_update_directory
 from pysedna.sedna.edge.locations import HostPaths
+from pysedna.sedna.jobs.children.downloader import CACHE_VOLUME
+from pysedna.sedna.jobs.children.exclusive import mappings_in
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import ACCOUNT_FORBIDDEN, HOST_PATH_FORBIDDEN, PORT_CLASH, Problem
 from pysedna.sedna.jobs.children.worker import Worker
@@ -37,7 +39,16 @@ def check_access(
         for path in _host_paths(spec):
             if path != hot_update_directory(job.object) and (rejection := host_paths.check(path)):
                 return Problem(HOST_PATH_FORBIDDEN, f"{worker.type} worker: {rejection}")
+        if CACHE_VOLUME in _mounted_volumes(spec):
+            message = f"the volume {CACHE_VOLUME} has the downloads of all jobs in the namespace; remove its mount"
+            return Problem(HOST_PATH_FORBIDDEN, f"{worker.type} worker: {message}")
     return None
+
+
+def _mounted_volumes(spec: Mapping[str, Any]) -> Iterator[object]:
+    for field in ("initContainers", "containers"):
+        for container in mappings_in(spec, field):
+            yield from (mount.get("name") for mount in mappings_in(container, "volumeMounts"))
 
 
 def _host_paths(spec: Mapping[str, Any]) -> Iterator[str]:

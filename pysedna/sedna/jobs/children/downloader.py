@@ -29,7 +29,8 @@ DOWNLOADER_IMAGE = "pysedna-downloader:0.1.0"
 DOWNLOADS = "/downloads"
 DOWNLOAD_VOLUME = "sedna-storage-initializer"
 NODE_CACHES = "/var/lib/pysedna/hub"  # with another path, every node would download its models again
-_CACHE_MOUNT = {"name": "sedna-download-cache", "mountPath": "/download-cache"}
+CACHE_VOLUME = "sedna-download-cache"
+_CACHE_MOUNT = {"name": CACHE_VOLUME, "mountPath": "/download-cache"}
 _CONTAINER_PREFIX = "sedna-download-"
 # A pod outlives an upgrade of the manager, so its containers may have the name that an earlier manager has given them.
 _CONTAINER_NAME = re.compile(rf"({_CONTAINER_PREFIX}|hub-download-)\d+")

@@ -31,11 +31,11 @@ def holds_exclusively(spec: Mapping[str, Any], labels: Mapping[str, str]) -> boo
         case {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [*terms]}}}:
             if any(_selects(term, labels) for term in terms):
                 return True
-    containers = [*_items(spec, "initContainers"), *_items(spec, "containers")]
+    containers = [*mappings_in(spec, "initContainers"), *mappings_in(spec, "containers")]
     return (
-        any(port.get("hostPort") for container in containers for port in _items(container, "ports"))
+        any(port.get("hostPort") for container in containers for port in mappings_in(container, "ports"))
         or any(map(_has_device, containers))
-        or any(volume.keys() - {"name"} - _SHARED_VOLUMES for volume in _items(spec, "volumes"))
+        or any(volume.keys() - {"name"} - _SHARED_VOLUMES for volume in mappings_in(spec, "volumes"))
     )
 
 
@@ -68,7 +68,7 @@ def _selects(term: Any, labels: Mapping[str, str]) -> bool:
         return False
 
 
-def _items(fields: Mapping[str, Any], name: str) -> list[Mapping[str, Any]]:
+def mappings_in(fields: Mapping[str, Any], name: str) -> list[Mapping[str, Any]]:
     """Return the mappings in a list field. Malformed values are skipped, because the API server rejects them."""
     items = fields.get(name)
     return [item for item in items if isinstance(item, Mapping)] if isinstance(items, list) else []
