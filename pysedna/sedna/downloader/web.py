@@ -34,6 +34,7 @@ _SIGNATURE = re.compile(
     r"(?i:x-(amz|goog)-[\w-]+|AWSAccessKeyId|GoogleAccessId|Signature|Expires|Policy|Key-Pair-Id)="
     r"|(sig|se|st|sp|spr|sr|sv|sk(oid|tid|t|e|s|v))="
 )
+_HTML = re.compile(rb"(?i)(\xef\xbb\xbf)?\s*<(!doctype html|html)")
 _STARTS_OF_HTML = (b"<", b" ", b"\t", b"\r", b"\n", b"\xef")  # the last byte starts a byte order mark
 
 
@@ -91,11 +92,9 @@ class WebSource:
         """Yield a response and its body. Raises UnreachableError for a web page, such as that of a captive portal."""
         async with get(self._url, {"Accept-Encoding": "identity", **headers}) as response:
             rest = response.aiter_raw()
-            # Some servers declare every file as HTML, so look at the first byte too.
             is_start = response.status_code == 200 or range_start(response.headers) == 0
-            is_suspect = is_start and is_web_page(response) and not self._name.endswith((".html", ".htm"))
-            first = await anext(rest, b"") if is_suspect else b""
-            if first.startswith(_STARTS_OF_HTML):
+            first = await anext(rest, b"") if is_start else b""
+            if is_start and not self._name.endswith((".html", ".htm")) and _starts_web_page(response, first):
                 raise UnreachableError("the answer is a web page instead of the file")
 
             async def chunks() -> AsyncIterator[bytes]:
@@ -121,6 +120,18 @@ async def get(url: str, headers: Mapping[str, str]) -> AsyncIterator[httpx2.Resp
 def is_web_page(response: httpx2.Response) -> bool:
     """Return whether a response declares its body as HTML."""
     return response.headers.get("Content-Type", "").startswith("text/html")
+
+
+def _starts_web_page(response: httpx2.Response, first: bytes) -> bool:
+    """Return whether a response is a web page, given the first bytes of its body.
+
+    Some servers declare every file as HTML, and some gateways declare nothing, so the content counts too.
+    """
+    if not is_web_page(response):
+        return _HTML.match(first) is not None
+    if not first:  # a gateway may redirect with the header Refresh, whereas an empty file has a version
+        return not _version(response.headers)
+    return first.startswith(_STARTS_OF_HTML) or "content-encoding" in response.headers
 
 
 def _new_client() -> httpx2.AsyncClient:

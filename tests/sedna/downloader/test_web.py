@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import gzip
 import hashlib
 import io
 import os
@@ -198,6 +199,23 @@ def test_only_a_checksum_of_the_whole_file_counts(status: int, headers: dict[str
 def test_an_empty_file_or_a_wrong_content_type_is_no_obstacle(web: WebServer, site: Site, content: bytes) -> None:
     web.content, web.headers = content, {"Content-Type": "text/html"}
     assert site.start("pod", web.url) == {"m.bin": content}
+
+
+@pytest.mark.parametrize(
+    ("content", "headers"),
+    [
+        (b"", {"Content-Type": "text/html", "Refresh": "0; url=/login"}),
+        (gzip.compress(b"<html>"), {"Content-Type": "text/html", "Content-Encoding": "gzip"}),
+        (b"\n<!DOCTYPE html>", {}),
+    ],
+    ids=["empty", "compressed", "undeclared"],
+)
+def test_the_page_of_a_gateway_does_not_replace_the_model(
+    web: WebServer, site: Site, content: bytes, headers: dict[str, str]
+) -> None:
+    site.start("first", web.url)
+    web.content, web.headers, web.ignores_range = content, {"ETag": None, **headers}, True
+    assert site.start("second", web.url) == MODEL
 
 
 def test_a_link_that_makes_no_progress_fails(web: WebServer, site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
