@@ -30,10 +30,11 @@ from pysedna.sedna.downloader.transfer import (
 )
 
 # The query parameters with which S3, CloudFront, Google Cloud Storage and Azure sign a URL. They select no file.
-_SIGNATURE = re.compile(
+_SIGNING = re.compile(
     r"(?i:x-(amz|goog)-[\w-]+|AWSAccessKeyId|GoogleAccessId|Signature|Expires|Policy|Key-Pair-Id)="
     r"|(sig|se|st|sp|spr|sr|sv|sk(oid|tid|t|e|s|v))="
 )
+_SIGNATURE = re.compile(r"(?i:(x-(amz|goog)-)?signature)=|sig=")
 _HTML = re.compile(rb"(?i)(\xef\xbb\xbf)?\s*<(!doctype html|html)")
 _STARTS_OF_HTML = (b"<", b" ", b"\t", b"\r", b"\n", b"\xef")  # the last byte starts a byte order mark
 
@@ -44,6 +45,7 @@ class WebSource:
     def __init__(self, url: str) -> None:
         self._url, self._name = url, posixpath.basename(urlsplit(url).path)
         self.identity, self.revision = fingerprint(url), ""
+        self._changes = 0
         if not self._name:
             raise DownloadError(Failure.NO_FILES, "the URL must end with the name of a file")
 
@@ -65,6 +67,7 @@ class WebSource:
             size, headers = _size(response), response.headers
             is_same = not version or version in (headers.get("etag"), headers.get("last-modified"))
             if not is_same or (file.has_size and size not in (None, file.size)):
+                self._changes += 1
                 raise ChangedError(f"{file.path} has changed on the server")
             if size is None and not file.has_size and "chunked" not in headers.get("transfer-encoding", "").lower():
                 message = "the server states no length and sends no chunks, so a cut download would go unnoticed"
@@ -75,13 +78,15 @@ class WebSource:
             yield Part(start, chunks, stated_checksums(response.status_code, headers))
 
     async def _look_up(self) -> File:
-        for headers in ({"Range": "bytes=0-0"}, {}):  # an empty file has no first byte, and gets the status 416
+        # An empty file has no first byte, and gets the status 416. Some servers answer every range with 400.
+        for headers in ({"Range": "bytes=0-0"}, {}):
             async with self._open(headers) as (response, _):
-                if response.status_code != 416:
+                if response.status_code not in (400, 416):
                     break
         if response.status_code not in (200, 206):
             raise status_error(response.status_code, f"HTTP status {response.status_code}")
-        size, version = _size(response), _version(response.headers)
+        # The replicas behind a load balancer may state different versions of the same file. Such versions are useless.
+        size, version = _size(response), _version(response.headers) if self._changes < 2 else ""
         # If the server states no version, no cached file is known to be current, so the file gets a new name.
         name = fingerprint(_without_secrets(self._url), response.url.path, version or uuid.uuid4().hex, size)
         origin = Origin("", version, size is not None, "" if is_archive(self._name) else None)
@@ -111,7 +116,8 @@ async def get(url: str, headers: Mapping[str, str]) -> AsyncIterator[httpx2.Resp
     try:
         async with _new_client() as client, client.stream("GET", url, headers=headers) as response:
             yield response
-    except httpx2.InvalidURL:  # do not report the exception's message, which may quote a password
+    # A port above 65535 ends the connection attempts with a group of OverflowErrors.
+    except (httpx2.InvalidURL, ExceptionGroup):  # do not report the exception's message, which may quote a password
         raise UnreachableError("its address is not a valid URL") from None
     except httpx2.HTTPError as error:
         raise UnreachableError(f"{type(error).__name__} {error}".strip()) from None
@@ -165,5 +171,7 @@ def _version(headers: Mapping[str, str]) -> str:
 def _without_secrets(url: str) -> tuple[object, ...]:
     """Return the parts of a URL that select a file, so that a new signature or password causes no new download."""
     parts = urlsplit(url)
-    query = [parameter for parameter in parts.query.split("&") if not _SIGNATURE.match(parameter)]
+    query = parts.query.split("&")
+    if any(map(_SIGNATURE.match, query)):
+        query = [parameter for parameter in query if not _SIGNING.match(parameter)]
     return parts.scheme, parts.username, parts.netloc.rpartition("@")[2], parts.path, query

@@ -90,6 +90,7 @@ class WebServer(ThreadingHTTPServer):
 
     - `status` is the answer to every request, with a web page as its body
     - `headers` are added to the answers, and None removes a header
+    - each answer takes the next item of `versions` as its ETag, and otherwise a hash of `content`
     - `framing` is how the end of a body is marked: "length", "chunks" or "close"
     - each download takes the first item of `cuts` and ends after that many bytes, and `content` then becomes `next`
     - `sent` counts the bytes of all answers except those to a request for the first byte
@@ -104,6 +105,7 @@ class WebServer(ThreadingHTTPServer):
         self.next: bytes | None = None
         self.status: int | None = None
         self.headers: dict[str, str | None] = {}
+        self.versions: Iterator[str] = iter(())
         self.cuts: list[int] = []
         self.requests: list[tuple[str, str | None]] = []
 
@@ -120,7 +122,7 @@ class _Handler(BaseHTTPRequestHandler):
         if self.path.startswith("/moved/"):
             return self._send(302, b"", {"Location": self.path.removeprefix("/moved")})
         body, status = web.content, 200
-        headers = {"ETag": f'"{hashlib.sha256(body).hexdigest()[:32]}"', **web.headers}
+        headers = {"ETag": next(web.versions, f'"{hashlib.sha256(body).hexdigest()[:32]}"'), **web.headers}
         if not web.ignores_range and (part := re.fullmatch(r"bytes=(\d+)-(\d*)", asked)):
             start, end = int(part[1]), int(part[2] or len(body) - 1)
             headers["Content-Range"] = f"bytes {start}-{end}/{len(body)}"

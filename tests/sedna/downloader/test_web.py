@@ -6,6 +6,7 @@ import base64
 import gzip
 import hashlib
 import io
+import itertools
 import os
 import shutil
 import zipfile
@@ -147,11 +148,21 @@ def test_the_cache_holds_no_secret_of_a_url(web: WebServer, site: Site) -> None:
     assert not any(b"s3cret" in file.read_bytes() for file in site.cache.rglob("*") if file.is_file())
 
 
-def test_a_query_that_is_not_a_signature_names_another_file(web: WebServer, site: Site) -> None:
+def test_a_file_arrives_from_replicas_that_state_different_versions(web: WebServer, site: Site) -> None:
+    web.versions = itertools.cycle(['"a"', '"b"'])
+    assert site.start("pod", web.url) == MODEL
+
+
+def test_an_invalid_port_counts_as_an_unreachable_server(site: Site) -> None:
+    assert site.start("pod", "http://127.0.0.1:99999/m.bin") == Failure.INCOMPLETE
+
+
+@pytest.mark.parametrize("name", ["id", "policy"])
+def test_a_query_that_is_not_a_signature_names_another_file(web: WebServer, site: Site, name: str) -> None:
     web.headers = {"ETag": '"same time and size"'}
-    site.start("first", f"{web.url}?id=1")
+    site.start("first", f"{web.url}?{name}=1")
     web.content = OTHER
-    assert site.start("second", f"{web.url}?id=2") == NEWER
+    assert site.start("second", f"{web.url}?{name}=2") == NEWER
 
 
 @pytest.mark.parametrize(
