@@ -17,7 +17,7 @@ from pysedna.sedna.downloader import Report
 from pysedna.sedna.edge.credentials import credential_of
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs import JobOptions, video_analytics
-from pysedna.sedna.jobs.children.downloader import downloaded_commits, has_other_commit
+from pysedna.sedna.jobs.children.downloader import CacheUser, downloaded_commits, has_other_commit, with_settings
 from pysedna.sedna.jobs.children.pod_state import pod_problem
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import StorageLocation, storage
@@ -126,6 +126,13 @@ def test_only_the_download_gets_the_token_and_writes_to_the_cache_of_the_namespa
     cache = spec["volumes"][-1]["hostPath"]["path"]
     assert cache == "/var/lib/pysedna/hub/default"
     assert DEFAULT_HOST_PATHS.check(cache), "a template of another namespace could mount it"
+
+
+@pytest.mark.parametrize("values", [("http://proxy", ""), ("", "http://proxy"), ("http://proxy", "http://other")])
+def test_a_sidecar_does_not_override_the_proxy_of_the_worker(values: tuple[str, str]) -> None:
+    containers = [{"env": [{"name": "HTTP_PROXY", "value": value}]} for value in values]
+    download = with_settings({"name": "download", "args": []}, containers, CacheUser())
+    assert download["env"] == [{"name": "HTTP_PROXY", "value": "http://proxy"}]
 
 
 def test_the_cache_is_not_on_the_node_if_no_host_path_is_allowed() -> None:

@@ -15,6 +15,16 @@ what the manager needs.
 
 from pysedna.sedna.downloader.hub_url import URL_SYNTAX, ModelUrl, parse_hub_url
 from pysedna.sedna.downloader.outcome import TOKEN, Failure, Report
-from pysedna.sedna.downloader.settings import SETTINGS, WORKER_PREFIX
+from pysedna.sedna.downloader.settings import REFERENCE, SETTINGS, WORKER_PREFIX
 
-__all__ = ["SETTINGS", "TOKEN", "URL_SYNTAX", "WORKER_PREFIX", "Failure", "ModelUrl", "Report", "parse_hub_url"]
+__all__ = [
+    "REFERENCE",
+    "SETTINGS",
+    "TOKEN",
+    "URL_SYNTAX",
+    "WORKER_PREFIX",
+    "Failure",
+    "ModelUrl",
+    "Report",
+    "parse_hub_url",
+]

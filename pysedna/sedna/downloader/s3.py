@@ -14,11 +14,13 @@ import threading
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from functools import partial
+from ipaddress import ip_address, ip_network
 from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
+from urllib.request import getproxies
 
 import botocore.session
 from botocore import UNSIGNED
@@ -154,6 +156,7 @@ def _new_client(endpoint: str | None, keys: Sequence[str], state: Path) -> Any:
             s3={"addressing_style": "virtual" if is_virtual else "path"},
             connect_timeout=CONNECT_SECONDS,
             read_timeout=SILENCE_SECONDS,
+            proxies={} if _is_in_exempt_network(endpoint) else None,
             retries={"total_max_attempts": 1},
         )
         return botocore.session.Session().create_client(
@@ -166,6 +169,15 @@ def _new_client(endpoint: str | None, keys: Sequence[str], state: Path) -> Any:
         )
     except ValueError:  # do not report the exception's message, which may quote a password
         raise DownloadError(Failure.INCOMPLETE, "S3_ENDPOINT_URL or a proxy variable is not a valid URL") from None
+
+
+def _is_in_exempt_network(endpoint: str | None) -> bool:
+    """Return whether `NO_PROXY` has a network such as 10.0.0.0/8 with the store's address. botocore ignores networks."""
+    for entry in getproxies().get("no", "").split(","):
+        with suppress(ValueError):
+            if ip_address(urlsplit(endpoint or "").hostname or "") in ip_network(entry.strip(), strict=False):
+                return True
+    return False
 
 
 def _authorities(state: Path) -> str | None:

@@ -7,6 +7,7 @@ from collections.abc import MutableMapping
 from pathlib import Path
 
 SETTINGS = re.compile(r"HF_ENDPOINT|SSL_CERT_(FILE|DIR)|(?i:(https?|all|no)_proxy)")
+REFERENCE = re.compile(r"\$\(([^()]+)\)")
 WORKER_PREFIX = "WORKER_"
 """The prefix with which the init container gets the variables from the worker's `envFrom`.
 
@@ -20,6 +21,9 @@ def adopt_settings(environment: MutableMapping[str, str]) -> None:
     for name, value in list(environment.items()):
         if SETTINGS.fullmatch(setting := name.removeprefix(WORKER_PREFIX)):
             environment.setdefault(setting, value)
+    # The kubelet has not expanded a reference $(NAME) to a variable from `envFrom`, because that variable has a prefix.
+    for name in filter(SETTINGS.fullmatch, list(environment)):
+        environment[name] = REFERENCE.sub(lambda it: environment.get(WORKER_PREFIX + it[1], it[0]), environment[name])
     # The init container has another image and other mounts than the worker, so these paths might not exist here.
     for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"):
         if not Path(environment.get(name, "")).exists():

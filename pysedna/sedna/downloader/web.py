@@ -146,7 +146,7 @@ def _new_client() -> httpx2.AsyncClient:
             timeout=httpx2.Timeout(SILENCE_SECONDS, connect=CONNECT_SECONDS), follow_redirects=True
         )
     except (httpx2.InvalidURL, ValueError, ImportError):  # hide the exception, which may quote the proxy's password
-        raise UnreachableError("a proxy variable is not a valid http:// or https:// URL") from None
+        raise UnreachableError("a proxy variable is not a valid http://, https:// or socks5:// URL") from None
 
 
 def _size(response: httpx2.Response) -> int | None:

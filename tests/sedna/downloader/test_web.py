@@ -243,6 +243,21 @@ def test_the_proxy_of_the_worker_is_used(
     assert site.start("pod", "http://models.invalid/m.bin") == MODEL
 
 
+def test_a_socks_proxy_is_no_obstacle_for_an_exempt_server(
+    web: WebServer, site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(os, "environ", {**os.environ, "ALL_PROXY": "socks5://127.0.0.1:1", "NO_PROXY": "127.0.0.1"})
+    assert site.start("pod", web.url) == MODEL
+
+
+def test_the_proxy_can_refer_to_a_variable_from_env_from(
+    web: WebServer, site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    variables = {"HTTP_PROXY": "http://127.0.0.1:$(PORT)", "WORKER_PORT": str(web.server_port)}
+    monkeypatch.setattr(os, "environ", {**os.environ, **variables})
+    assert site.start("pod", "http://models.invalid/m.bin") == MODEL
+
+
 def zipped(name: str, content: bytes) -> bytes:
     archive = io.BytesIO()
     with zipfile.ZipFile(archive, "w") as file:

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from informers import Object
-from pysedna.sedna.downloader import SETTINGS, TOKEN, WORKER_PREFIX, Failure, Report, parse_hub_url
+from pysedna.sedna.downloader import REFERENCE, SETTINGS, TOKEN, WORKER_PREFIX, Failure, Report, parse_hub_url
 from pysedna.sedna.jobs.children.environment import Variable, literal, merge_variables
 from pysedna.sedna.jobs.children.problems import (
     DOWNLOAD_FAILED,
@@ -151,12 +151,15 @@ def uses_node_cache(pod_spec: Mapping[str, Any]) -> bool:
 
 def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, Any]], user: CacheUser) -> dict[str, Any]:
     """Return `download` with the endpoint, certificate and proxy variables copied from the worker's `containers`."""
-    given = {variable.get("name"): variable for container in containers for variable in container.get("env") or ()}
+    given: dict[Any, Any] = {}
+    for container in containers:  # a sidecar that follows the worker's container does not override its variables
+        own = {variable.get("name"): variable for variable in container.get("env") or ()}
+        given |= {name: each for name, each in own.items() if name not in given or given[name].get("value") == ""}
     # A value can refer to an earlier variable as $(NAME), for example to take the proxy's password from a Secret.
     needed = {str(name) for name in given if SETTINGS.fullmatch(str(name))}
     for name, variable in reversed(given.items()):
         if name in needed:
-            needed.update(re.findall(r"\$\(([^()]+)\)", str(variable.get("value"))))
+            needed.update(REFERENCE.findall(str(variable.get("value"))))
     env = merge_variables([variable for name, variable in given.items() if name in needed], download.get("env", ()))
     env_from = [
         {**source, "prefix": f"{WORKER_PREFIX}{source.get('prefix') or ''}"}
