@@ -6,6 +6,7 @@ directory. A link to a file in the same archive becomes a copy of that file.
 
 from __future__ import annotations
 
+import gzip
 import hashlib
 import lzma
 import posixpath
@@ -22,7 +23,16 @@ from pysedna.sedna.downloader.outcome import DownloadError, Failure
 _TAR = (".tar", ".tar.gz", ".tgz", ".taz", ".tz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz")
 _CHUNK = 1 << 20  # bytes
 # `tarfile` raises KeyError for a link to a missing member. RuntimeError means a loop of links, or an encrypted member.
-_DAMAGED = (tarfile.TarError, zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, KeyError, RuntimeError)
+_DAMAGED = (
+    tarfile.TarError,
+    gzip.BadGzipFile,
+    zipfile.BadZipFile,
+    zlib.error,
+    lzma.LZMAError,
+    EOFError,
+    KeyError,
+    RuntimeError,
+)
 
 
 class _Member(NamedTuple):
@@ -73,12 +83,20 @@ def _write(member: _Member, content: IO[bytes], directory: Path, path: str, room
 
 
 def _tar_members(archive: Path) -> Iterator[_Member]:
-    with tarfile.open(archive, encoding="utf-8") as tar:
+    with tarfile.open(archive, encoding="utf-8", errors="backslashreplace") as tar:
         for member in tar:
             content = tar.extractfile(member)
             if content is None and not member.isdir():
                 raise tarfile.TarError(f"{member.name!r} is neither a directory, a file nor a link to a file")
             yield _Member(member.name, content, bool(member.mode & 0o100))
+        # `tarfile` takes a damaged header for the end of the archive, and does not read up to the checksum of gzip.
+        rest = tar.fileobj
+        assert rest is not None
+        rest.seek(tar.offset)
+        if any(rest.read(tarfile.BLOCKSIZE)):
+            raise tarfile.TarError("a header is damaged")
+        while rest.read(_CHUNK):
+            pass
 
 
 def _zip_members(archive: Path) -> Iterator[_Member]:

@@ -258,6 +258,12 @@ def test_the_proxy_can_refer_to_a_variable_from_env_from(
     assert site.start("pod", "http://models.invalid/m.bin") == MODEL
 
 
+def flipped(content: bytes, position: int) -> bytes:
+    result = bytearray(content)
+    result[position] ^= 1
+    return bytes(result)
+
+
 def zipped(name: str, content: bytes) -> bytes:
     archive = io.BytesIO()
     with zipfile.ZipFile(archive, "w") as file:
@@ -276,8 +282,23 @@ def zipped(name: str, content: bytes) -> bytes:
         ("m.tgz", tar({}, {"a": "/etc/passwd"}), Failure.INCOMPLETE),
         ("m.tgz", tar({}, {"a": "b", "b": "a"}), Failure.INCOMPLETE),
         ("m.zip", b"no archive", Failure.INCOMPLETE),
+        ("m.tgz", flipped(tar({"m": b"1"}), -6), Failure.INCOMPLETE),
+        ("m.tar", flipped(gzip.decompress(tar({"a": b"1", "b": b"2"})), 1024), Failure.INCOMPLETE),
+        ("m.tgz", tar({"\udcc4": b"1"}), {"\\xc4": b"1"}),
     ],
-    ids=["tar", "zip", "tar with ..", "zip with ..", "through a link", "a link to the node", "a loop", "damaged"],
+    ids=[
+        "tar",
+        "zip",
+        "tar with ..",
+        "zip with ..",
+        "through a link",
+        "a link to the node",
+        "a loop",
+        "damaged",
+        "a wrong CRC",
+        "a damaged header",
+        "not UTF-8",
+    ],
 )
 def test_an_archive_is_unpacked_only_inside_the_directory(
     web: WebServer, site: Site, name: str, content: bytes, expected: object
