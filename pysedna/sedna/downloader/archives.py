@@ -9,6 +9,7 @@ from __future__ import annotations
 import gzip
 import hashlib
 import lzma
+import os
 import posixpath
 import tarfile
 import zipfile
@@ -38,6 +39,7 @@ _DAMAGED = (
 class _Member(NamedTuple):
     name: str
     content: IO[bytes] | None  # None for a directory
+    size: int  # neither library reads more bytes than the archive declares
     is_executable: bool = False
 
 
@@ -46,11 +48,11 @@ def is_archive(name: str) -> bool:
     return name.lower().endswith((*_TAR, ".zip"))
 
 
-def unpack(archive: Path, name: str, directory: Path, folder: str, room: int) -> list[File]:
+def unpack(archive: Path, name: str, directory: Path, folder: str, reserve: Callable[[int], None]) -> list[File]:
     """Unpack an archive into `directory / folder`, and return its files with paths relative to `directory`.
 
     :param name: the name of the archive on the server, which determines the format.
-    :param room: the number of bytes that the files may have in total.
+    :param reserve: makes room on the disk for a number of bytes, or raises DownloadError.
     :raises DownloadError: the archive is damaged or too large, or has a member that is not allowed.
     """
     members: Callable[[Path], Iterator[_Member]] = _tar_members if name.lower().endswith(_TAR) else _zip_members
@@ -58,8 +60,8 @@ def unpack(archive: Path, name: str, directory: Path, folder: str, room: int) ->
     try:
         for member in members(archive):
             if member.content is not None:
-                files.append(_write(member, member.content, directory, checked_path(folder + member.name), room))
-                room -= files[-1].size
+                reserve(member.size)
+                files.append(_write(member, member.content, directory, checked_path(folder + member.name)))
             elif posixpath.normpath(member.name).strip("/") not in ("", "."):
                 (directory / checked_path(folder + member.name)).mkdir(parents=True, exist_ok=True)
     except _DAMAGED as error:
@@ -67,14 +69,12 @@ def unpack(archive: Path, name: str, directory: Path, folder: str, room: int) ->
     return files
 
 
-def _write(member: _Member, content: IO[bytes], directory: Path, path: str, room: int) -> File:
+def _write(member: _Member, content: IO[bytes], directory: Path, path: str) -> File:
     target, hash = directory / path, hashlib.sha256()
     target.parent.mkdir(parents=True, exist_ok=True)
     target.unlink(missing_ok=True)  # an existing file may be a hard link to a blob
     with content, target.open("wb") as file:
         while chunk := content.read(_CHUNK):
-            if file.tell() + len(chunk) > room:
-                raise DownloadError(Failure.NO_SPACE, f"the disk has too little free space to unpack {path}")
             file.write(chunk)
             hash.update(chunk)
         if member.is_executable:
@@ -88,7 +88,7 @@ def _tar_members(archive: Path) -> Iterator[_Member]:
             content = tar.extractfile(member)
             if content is None and not member.isdir():
                 raise tarfile.TarError(f"{member.name!r} is neither a directory, a file nor a link to a file")
-            yield _Member(member.name, content, bool(member.mode & 0o100))
+            yield _Member(member.name, content, _size_of(content), bool(member.mode & 0o100))
         # `tarfile` takes a damaged header for the end of the archive, and does not read up to the checksum of gzip.
         rest = tar.fileobj
         assert rest is not None
@@ -99,7 +99,16 @@ def _tar_members(archive: Path) -> Iterator[_Member]:
             pass
 
 
+def _size_of(content: IO[bytes] | None) -> int:
+    """Return the size of a member of a tar archive. The header of a link does not have the size of the link's target."""
+    if content is None:
+        return 0
+    size = content.seek(0, os.SEEK_END)
+    content.seek(0)
+    return size
+
+
 def _zip_members(archive: Path) -> Iterator[_Member]:
     with zipfile.ZipFile(archive) as zip:
         for member in zip.infolist():
-            yield _Member(member.filename, None if member.is_dir() else zip.open(member))
+            yield _Member(member.filename, None if member.is_dir() else zip.open(member), member.file_size)

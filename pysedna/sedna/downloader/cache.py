@@ -93,14 +93,18 @@ class Cache:
                 self._end_leases(is_replaced)
 
     def make_room(self, needed: int) -> None:
-        """Delete the cached files that no running process is using, to free `needed` bytes.
+        """Free `needed` bytes by deleting downloads that no running process is using, the least recently used first.
 
-        If deleting these files would free fewer than `needed` bytes, nothing is deleted.
+        If deleting all these downloads would free fewer than `needed` bytes, nothing is deleted.
         """
         with _locked(self.lock_file):
-            in_use = self._sizes([lease for lease in self._leases.iterdir() if _is_held(lease)])
-            if sum(size_of(blob) for blob in self._blobs.iterdir() if blob.name not in in_use) >= needed:
-                self._end_leases(lambda lease: True)
+            kept = sorted(self._leases.iterdir(), key=lambda lease: lease.stat().st_mtime)
+            idle = [lease for lease in kept if not _is_held(lease)]
+            for count in range(len(idle) + 1):
+                in_use = self._sizes([lease for lease in kept if lease not in idle[:count]])
+                if sum(size_of(blob) for blob in self._blobs.iterdir() if blob.name not in in_use) >= needed:
+                    self._end_leases(idle[:count].__contains__)
+                    return
 
     def provide(self, file: File, fetch: Callable[[Blob], None]) -> tuple[Path, File]:
         """Complete and verify the cached copy of `file`. Return the copy's path, and the result of `Blob.complete`.

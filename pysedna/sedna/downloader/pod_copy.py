@@ -11,6 +11,7 @@ import os
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -64,9 +65,10 @@ class PodCopy:
             can_link = self._can_link(cache.lock_file)
             self._make_room(cache, 0 if can_link else sum(file.size for file in listing.files))
             files: dict[str, File] = {}
+            reserve = partial(self._reserve, cache)
             for listed, (blob, file) in zip(listing.files, _provide(listing.files, cache, fetch), strict=True):
                 if listed.origin is not None and listed.origin.unpack_into is not None:
-                    unpacked = unpack(blob, file.path, self._staged, listed.origin.unpack_into, free_bytes(self.state))
+                    unpacked = unpack(blob, file.path, self._staged, listed.origin.unpack_into, reserve)
                     files |= {each.path: each for each in unpacked}
                     continue
                 if not (can_link or listed.has_size):
@@ -101,6 +103,11 @@ class PodCopy:
             cache.make_room(needed)
         if (needed := lacking()) > 0:
             raise DownloadError(Failure.NO_SPACE, f"the disk needs {needed / 1e6:.1f} MB more free space")
+
+    def _reserve(self, cache: Cache, size: int) -> None:
+        """Make room for a file from an archive. An archive has many files, so the cache is read only if necessary."""
+        if size > free_bytes(self.state):
+            self._make_room(cache, size)
 
     def _can_link(self, file: Path) -> bool:
         """Return whether a hard link to `file` can be created in the pod's volume. Hard links cannot cross volumes."""

@@ -98,6 +98,8 @@ def _use_earlier_download(identity: str, revision: str, cache: Cache, copy: PodC
             try:
                 copy.install(listing, cache, _fail)
             except DownloadError as error:
+                if error.failure is Failure.NO_SPACE:
+                    raise
                 _log(f"cannot use an earlier download: {error}")
             else:
                 _log("using an earlier download, which may be outdated")

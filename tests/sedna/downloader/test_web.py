@@ -9,6 +9,7 @@ import io
 import itertools
 import os
 import shutil
+import time
 import zipfile
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -319,6 +320,26 @@ def test_a_file_of_unknown_size_does_not_fill_the_disk(
     web.ignores_range, web.framing, web.content = True, "chunks", tar(MODEL) if name == "m.tgz" else LARGE
     assert site.start("pod", web.url.replace("m.bin", name)) == Failure.NO_SPACE
     assert max(file.stat().st_size for file in site.pods.parent.rglob("*")) <= CUT
+
+
+@pytest.mark.parametrize("name", ["m.bin", "m.tgz"])
+def test_a_full_disk_loses_only_as_many_of_the_oldest_downloads_as_needed(
+    web: WebServer, site: Site, monkeypatch: pytest.MonkeyPatch, name: str
+) -> None:
+    def usage(path: Path) -> SimpleNamespace:
+        return SimpleNamespace(total=0, free=capacity - sum(blob.stat().st_size for blob in site.blobs()))
+
+    for age, worker in enumerate(("old", "recent")):
+        web.content = worker.encode().ljust(len(LARGE))
+        site.start(worker, web.url, f"--worker={worker}")
+        os.utime(max(site.cache.glob("*/leases/*"), key=os.path.getmtime), (time.time() - 99 + age,) * 2)
+    web.content = tar(MODEL) if name == "m.tgz" else LARGE
+    capacity = 3 * len(LARGE) + len(web.content) - 1
+    monkeypatch.setattr(shutil, "disk_usage", usage)
+    assert site.start("pod", web.url.replace("m.bin", name)) == MODEL
+    assert {blob.read_bytes()[:6] for blob in site.blobs()} == {b"recent", web.content[:6]}
+    web.status, capacity = 503, 0
+    assert site.start("offline", web.url.replace("m.bin", name)) == Failure.NO_SPACE
 
 
 def test_two_urls_share_a_directory(web: WebServer, site: Site) -> None:
