@@ -100,7 +100,7 @@ def _tar_members(archive: Path) -> Iterator[_Member]:
 
 
 def _size_of(content: IO[bytes] | None) -> int:
-    """Return the size of a member of a tar archive. The header of a link does not have the size of the link's target."""
+    """Return the size of a member of a tar archive. The header of a link lacks the size of the link's target."""
     if content is None:
         return 0
     size = content.seek(0, os.SEEK_END)

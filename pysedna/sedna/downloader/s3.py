@@ -172,7 +172,7 @@ def _new_client(endpoint: str | None, keys: Sequence[str], state: Path) -> Any:
 
 
 def _is_in_exempt_network(endpoint: str | None) -> bool:
-    """Return whether `NO_PROXY` has a network such as 10.0.0.0/8 with the store's address. botocore ignores networks."""
+    """Return whether `NO_PROXY` has a network such as 10.0.0.0/8 with the store's address, which botocore ignores."""
     for entry in getproxies().get("no", "").split(","):
         with suppress(ValueError):
             if ip_address(urlsplit(endpoint or "").hostname or "") in ip_network(entry.strip(), strict=False):

@@ -270,3 +270,13 @@ def test_a_store_is_trusted_only_with_the_authority_of_the_worker(
         assert site.start("pod", "s3://models/m") == Failure.INCOMPLETE
         monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
         assert site.start("pod", "s3://models/m") == {"m": b"one"}
+
+
+def test_a_store_in_a_network_of_no_proxy_is_reached_directly(
+    store: Store, site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    store.put({"m": b"1"})
+    store.status = 502
+    monkeypatch.setenv("S3_ENDPOINT_URL", f"http://{store.address}")
+    monkeypatch.setenv("NO_PROXY", ".svc, 127.0.0.0/8")
+    assert site.start("pod", f"{store.url}/m") == {"m": b"1"}
