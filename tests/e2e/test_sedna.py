@@ -140,8 +140,8 @@ def test_an_evicted_trainer_is_replaced_although_it_exits_with_0(node: Node, hog
     node.wait("federatedlearningjob/evicted --for condition=Training")
     evicted = containers(node)["evicted-train-0"]
     hogs.grow("trainer", hogs.available() - 40)
-    assert hogs.ends_until("trainer")["trainer"] == "evicted"
     until(lambda: containers(node).get("evicted-train-0", evicted) != evicted, "another trainer runs")
+    assert hogs.ends_until("trainer")["trainer"] == "evicted"
     node.wait("federatedlearningjob/evicted --for condition=Training")
     assert job_status(node, "evicted")["succeeded"] == 0
 
