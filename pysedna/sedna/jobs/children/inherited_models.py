@@ -10,7 +10,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Mapping
 from typing import Any
-from urllib.parse import unquote
+from urllib.parse import unquote, urlsplit
 
 from pysedna.sedna.api import Model
 from pysedna.sedna.jobs.children.references import ResolvedReferences
@@ -24,14 +24,16 @@ def changed_models(worker: Worker, pod_spec: Mapping[str, Any], found: ResolvedR
     values = variables_of(pod_spec)
     inits = [init for init in pod_spec.get("initContainers") or () if init.get("name") == _INITIALIZER]
     downloaded = [url for init in inits for url in [*(init.get("args") or ())][::2]]  # pairs of URL and directory
-    changed = {}
+    changed, variables = {}, [source.variable for source in worker.inputs]
     for source in worker.inputs:
-        model = found.models.get(source.model or "")
-        if source.url is None and isinstance(model, Model) and values.get(source.variable):
-            path = values[source.variable].split(";")[-1]  # in a list of models, the Model comes last
-            urls = (url for url in (*downloaded, model.spec.url) if path in (url, _path_in_pod(url)))
-            if (loaded := next(urls, path.removeprefix(_HOST_PATHS))) != model.spec.url:
-                changed[model.metadata.name] = loaded
+        model, path = found.models.get(source.model or ""), values.get(source.variable)
+        if source.url is not None or not isinstance(model, Model) or not path or model.spec.url in downloaded:
+            continue
+        if variables.count(source.variable) > 1:
+            path = path.rpartition(";")[2]  # in a list of models, the Model comes last
+        urls = (url for url in (*downloaded, model.spec.url) if path in (url, _path_in_pod(url)))
+        if (loaded := next(urls, path.removeprefix(_HOST_PATHS))) != model.spec.url:
+            changed[model.metadata.name] = loaded
     return changed
 
 
@@ -45,7 +47,10 @@ def variables_of(pod_spec: Mapping[str, Any]) -> dict[str, str]:
 
 
 def _path_in_pod(url: str) -> str:
-    _, separator, location = url.partition("?")[0].rpartition("://")
-    host, slash, path = location.partition("/")
-    root = _DOWNLOADS if separator else _HOST_PATHS
-    return posixpath.normpath(f"{root}/{host.rpartition('@')[2]}{slash}{unquote(path)}")
+    """Return the path at which a worker of the Global Manager finds a URL, or "" if the URL is malformed."""
+    try:
+        parts = urlsplit(url)
+    except ValueError:
+        return ""
+    root = _DOWNLOADS if parts.scheme else _HOST_PATHS
+    return posixpath.normpath(f"{root}/{parts.netloc.rpartition('@')[2]}/{unquote(parts.path)}")
