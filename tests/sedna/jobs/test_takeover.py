@@ -243,6 +243,16 @@ def test_a_worker_with_an_old_model_serves_until_the_new_model_is_downloaded(ver
     assert ["new.pb" in str(pod["spec"]) for pod in switch.workers("edge")] == [True]
 
 
+def test_a_worker_whose_model_was_missing_at_the_switch_serves_until_a_new_model_is_downloaded() -> None:
+    switch = Switch(JOINT, "0.6")
+    switch.cluster.delete(world.MODEL, "little")
+    switch.settle()
+    switch.cluster.create(make.model("little", "https://host/new.pb"))
+    switch.settle(kubelets=False)
+    assert switch.status()["reason"] == "Downloading"
+    assert "deletionTimestamp" not in switch.workers("edge")[0]["metadata"]
+
+
 @pytest.mark.parametrize("kind", [FEDERATED])
 def test_a_run_keeps_the_model_that_it_had_under_sedna_and_says_so(switch: Switch) -> None:
     switch.set_url("model", "/models/new.pb")

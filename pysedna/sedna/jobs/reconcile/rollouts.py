@@ -170,12 +170,12 @@ def _has_failed(pod: Object) -> bool:
 
 
 def _must_download_first(workload: Workload, snapshot: JobSnapshot) -> bool:
-    """Return whether an old worker that serves a Model is about to be stopped.
+    """Return whether an old worker is about to be stopped for a replacement that serves a Model.
 
     Downloading first is useful even if the replacement has the same Model. The file may have changed, the node may not
     have cached it yet, and the new pod template may have different settings for reaching the server.
     """
-    return any(map(models_hash, _hashes_to_stop(workload, snapshot) - {workload.spec_hash}))
+    return bool(models_hash(workload.spec_hash) and _hashes_to_stop(workload, snapshot) - {workload.spec_hash})
 
 
 def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:

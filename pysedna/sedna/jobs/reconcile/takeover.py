@@ -33,9 +33,7 @@ from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.inputs import models_hash
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
-# The spec hash of an adopted worker that runs an earlier spec or Model. Like the hash of a worker that serves Models,
-# the value has a "-" (see `models_hash`), so the model of the successor is downloaded before the worker is stopped.
-_OUTDATED = "outdated-worker"
+_OUTDATED = "outdated"  # the placeholder spec hash for an adopted worker that runs an earlier spec or Model
 # Sedna 0.6 puts this worker on the host network, where the worker reaches its local controller at localhost.
 _ON_HOST_NETWORK = ("JointInferenceService", "edge")
 # The environment variables that this manager and Sedna's Global Manager derive from a job's spec in the same way.
