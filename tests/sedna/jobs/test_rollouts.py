@@ -230,8 +230,8 @@ def test_a_dry_run_that_a_busy_server_does_not_answer_is_no_rejection(
         scene.cluster.patch(world.MODEL, "little", {"spec": {"url": NEW}})
         scene.manager.pull_all()
         scene.manager.drain()
-    assert {type(each) for each in scene.manager.errors} == {error}
-    scene.manager.errors.clear()
+    assert (scene.status()["reason"], scene.urls(EDGE)) == ("ServerError", {OLD})
+    scene.manager.clock.advance(rollouts.SERVER_RETRY_SECONDS)
     scene.work()
     (download,) = scene.downloads().values()
     assert "hostPath" in str(download)
