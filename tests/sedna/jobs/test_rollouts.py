@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import itertools
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -78,7 +80,7 @@ class Scene:
         self.set_status(pod, initContainerStatuses=[{"name": name, **states}])
 
     def reject_pods(
-        self, monkeypatch: pytest.MonkeyPatch, containing: bytes, error: type[ApiError] = ForbiddenError
+        self, monkeypatch: pytest.MonkeyPatch, containing: bytes, error: Callable[[str], ApiError] = ForbiddenError
     ) -> None:
         def admit(request: Any, timeout: Any) -> bytes:
             if request.info.kind == "Pod" and containing in (request.body or b""):
@@ -237,6 +239,13 @@ def test_a_dry_run_that_a_busy_server_does_not_answer_is_no_rejection(
     assert "hostPath" in str(download)
 
 
+def test_a_policy_forbids_the_cache_even_if_its_message_differs_each_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    scene, ids = Scene("JointInferenceService"), itertools.count()
+    scene.reject_pods(monkeypatch, b"hostPath", lambda message: ForbiddenError(f"{message} ({next(ids)})"))
+    scene.edit("little", url=NEW)
+    assert ["hostPath" in str(pod) for pod in scene.downloads().values()] == [False]
+
+
 def test_the_status_shows_that_an_admission_webhook_for_pods_is_down(monkeypatch: pytest.MonkeyPatch) -> None:
     scene = Scene("JointInferenceService")
     scene.reject_pods(monkeypatch, b"-download-", InternalError)
@@ -251,7 +260,9 @@ def test_an_error_that_hits_a_single_dry_run_does_not_cost_a_worker_the_cache(er
         errors.pop() if errors and (verb, kind) == ("post", world.POD) else None
     )
     scene.edit("model", url=NEW)
-    assert not errors
+    scene.manager.clock.advance(rollouts.SERVER_RETRY_SECONDS)
+    scene.work()
+    assert (errors, scene.urls("job-deployment-cloud")) == ([], {NEW})
     assert "hostPath" in str(scene.cluster.find(world.DEPLOYMENT, "job-deployment-cloud"))
 
 

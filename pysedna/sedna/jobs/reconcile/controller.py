@@ -24,7 +24,6 @@ from informers import (
     Event,
     GroupVersionKind,
     InformersError,
-    InternalError,
     NotFoundError,
     Object,
     ObjectKey,
@@ -379,16 +378,10 @@ class JobReconciler(Generic[S]):
 
 
 def _dry_run(context: Context, pod: Mapping[str, Any]) -> Problem | None:
-    """Return why the API server would not create a pod, or None if it would create the pod.
-
-    If the server is overloaded or unavailable, its error is raised, so that the reconcile is retried. An InternalError
-    is returned instead, because the server answers so while an admission webhook is down, and the status should say so.
-    """
+    """Return why the API server would not create a pod, or None if it would create the pod."""
     try:
         context.client.resource(POD).create(pod, dry_run=True)
     except ApiError as error:
-        if error.retriable and not isinstance(error, InternalError):
-            raise
         return Problem(problems.REJECTED if problems.is_rejection(error) else problems.SERVER_ERROR, error.message)
     return None
 

@@ -52,11 +52,11 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
     the cache is forbidden, we send two dry-run requests to create a pod, one with the cache and one without. The cache
     counts as forbidden if the first pod is rejected, and the second pod is accepted or rejected with another message.
     The cause of a rejection, such as a used-up quota, may end between the two requests. So the first request is
-    repeated, and must have the same result.
+    repeated, and must be rejected again.
 
     In all other cases of an error, for example if an admission webhook is down, we cannot tell whether the cache is
-    forbidden. The workers then get the cache. No event tells us when the webhook is back, so the returned snapshot
-    requests another reconcile, which repeats the dry runs.
+    forbidden. New workers then get the cache, and after an error of the server, existing workers are not replaced. No
+    event tells us when the webhook is back, so the returned snapshot requests another reconcile.
     """
     found = snapshot.references
     private = replace(found, downloader=replace(found.downloader, namespace=None))
@@ -69,13 +69,30 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
             with_cache, without_cache = (download_pod(snapshot.job, probe, each, "") for each in (storage, other))
             if (answer := dry_run(with_cache)) is None:
                 break
-            if answer.reason == REJECTED:
-                control = dry_run(without_cache)
-                differs = control is None or (control.reason == REJECTED and control != answer)
-                if differs and dry_run(with_cache) == answer:
-                    return replace(snapshot, references=private)
-            return replace(snapshot, rollout=Rollout(requeue_after=_retry_seconds(answer)))
+            if answer.reason == REJECTED and _is_cache_at_fault(answer, dry_run, with_cache, without_cache):
+                return replace(snapshot, references=private)
+            problem = Problem(answer.reason, f"cannot check a new pod, so the old worker is kept: {answer.message}")
+            held = {} if answer.reason == REJECTED else dict.fromkeys(_outdated(snapshot), problem)
+            return replace(snapshot, rollout=Rollout(held, requeue_after=_retry_seconds(answer)))
     return snapshot
+
+
+def _is_cache_at_fault(
+    rejection: Problem, dry_run: DryRun, with_cache: Mapping[str, Any], without_cache: Mapping[str, Any]
+) -> bool:
+    if (control := dry_run(without_cache)) is None:
+        return (again := dry_run(with_cache)) is not None and again.reason == REJECTED
+    # A message may have a request ID, so two different messages mean something only if the first message repeats.
+    return control.reason == REJECTED and control != rejection and dry_run(with_cache) == rejection
+
+
+def _outdated(snapshot: JobSnapshot) -> Iterator[str]:
+    """Yield the name of each workload that downloads something, and whose pod or Deployment has an earlier spec."""
+    for workload, _ in _downloading(snapshot):
+        live = snapshot.observed.of(workload.kind).get(workload.name)
+        hash_of = labels.spec_hash_of if workload.kind == POD else deployments.template_hash
+        if live is not None and hash_of(live, snapshot.job.kind) != workload.spec_hash:
+            yield workload.name
 
 
 def with_rollout(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
@@ -87,8 +104,9 @@ def with_rollout(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
     }
     every = [step for each in steps.values() for step in each]
     waits = [snapshot.rollout.requeue_after, *(step.retry_after for step in every)]
+    held = {name: problem for name, each in steps.items() if (problem := _hold_reason(each))}
     rollout = Rollout(
-        held={name: problem for name, each in steps.items() if (problem := _hold_reason(each))},
+        held={**held, **snapshot.rollout.held},
         download_pods={step.pod["metadata"]["name"]: step.pod for step in every if step.pod is not None},
         requeue_after=min((wait for wait in waits if wait is not None), default=None),
     )
