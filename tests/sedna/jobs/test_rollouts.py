@@ -182,6 +182,17 @@ def test_a_download_pod_that_the_kubelet_has_ended_is_replaced(monkeypatch: pyte
     assert scene.urls(EDGE) == {OLD}
 
 
+def test_the_replicas_on_other_nodes_do_not_wait_for_a_download_on_an_unreachable_node() -> None:
+    scene = Scene("FeatureExtractionService", replicas=2, template=make.template(hostNetwork=True))
+    online, offline = scene.pods()
+    for pod, node in ((online, "online"), (offline, "offline")):
+        scene.cluster.bind(pod, node)
+    conditions = [{"type": "Ready", "status": "False"}, {"type": "ContainersReady", "status": "True"}]
+    scene.set_status(offline, phase="Running", conditions=conditions)
+    scene.edit("model", url=NEW)
+    assert [pod["spec"]["nodeName"] for pod in scene.downloads().values()] == ["online"]
+
+
 def test_a_download_pod_fits_beside_the_old_worker() -> None:
     resources = {"limits": {"cpu": "4", "memory": "64Mi", "nvidia.com/gpu": "1"}}
     worker = make.container(ports=[{"containerPort": 80, "hostPort": 80}], resources=resources)

@@ -76,6 +76,17 @@ def may_run(pod: Object) -> bool:
     return (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
 
 
+def is_cut_off(pod: Object) -> bool:
+    """Return whether a pod was ready when its node became unreachable.
+
+    The node lifecycle controller then sets Ready to False, but leaves ContainersReady as the kubelet has reported it. A
+    kubelet reports that combination only for a pod with readiness gates.
+    """
+    conditions = {each.get("type"): each.get("status") for each in (pod.get("status") or {}).get("conditions") or ()}
+    has_gates = bool((pod.get("spec") or {}).get("readinessGates"))
+    return (conditions.get("Ready"), conditions.get("ContainersReady")) == ("False", "True") and not has_gates
+
+
 def pod_problem(pod: Object) -> Problem | None:
     """Return what keeps an active pod from running, or None if no problem is known."""
     if not is_active(pod):

@@ -26,7 +26,7 @@ from informers.objects import failure_message, unix_time
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.download_pods import download_pod, has_downloaded, node_constraints
 from pysedna.sedna.jobs.children.exclusive import lacks_room
-from pysedna.sedna.jobs.children.pod_state import is_active, node_name, pending_message, pod_problem
+from pysedna.sedna.jobs.children.pod_state import is_active, is_cut_off, node_name, pending_message, pod_problem
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, REJECTED, Problem, combine
 from pysedna.sedna.jobs.children.references import storage_of
 from pysedna.sedna.jobs.children.storage import Storage
@@ -223,10 +223,13 @@ def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:
 
 
 def _nodes(workload: Workload, snapshot: JobSnapshot) -> list[str]:
-    """Return the nodes on which a worker's new pods will probably run, or [""] if the scheduler has yet to choose."""
+    """Return the nodes on which a worker's new pods will probably run, or [""] if the scheduler has yet to choose.
+
+    The scheduler chooses no unreachable node, so the other nodes do not wait for a download there.
+    """
     spec = workload.template["spec"]
     if spec.get("nodeName"):
         return [str(spec["nodeName"])]
-    pods = filter(is_active, snapshot.observed.pods_of(workload, snapshot.job))
+    pods = [pod for pod in snapshot.observed.pods_of(workload, snapshot.job) if is_active(pod) and not is_cut_off(pod)]
     staying = {node_name(pod) for pod in pods if node_constraints(pod.to_dict()["spec"]) == node_constraints(spec)}
     return sorted(staying - {""}) or [""]
