@@ -6,6 +6,7 @@ the number of replicas.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -72,17 +73,18 @@ def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, 
     return result
 
 
-def with_hold(deployment: Mapping[str, Any], *, is_held: bool) -> Mapping[str, Any]:
-    """Return a Deployment or its manifest, scaled to 0 if `is_held` is true, and otherwise scaled back.
+def with_hold(deployment: Mapping[str, Any], limit: int | None) -> Mapping[str, Any]:
+    """Return a Deployment or its manifest, scaled down to at most `limit` replicas, or scaled back if `limit` is None.
 
-    Scaling to 0 is the only way to keep a ReplicaSet from creating pods. An annotation stores the number of replicas
-    meanwhile, so that any manager can end the hold. If someone scales a held Deployment, that number counts instead.
+    Scaling down is the only way to keep a ReplicaSet from creating pods. Meanwhile an annotation such as "1/3" stores
+    the current and the full number of replicas, so that any manager can end the hold. If someone scales a held
+    Deployment to another number, that number becomes the full number.
     """
-    count, stored = _replicas_after_hold(deployment), _annotations(deployment).get(labels.HELD_REPLICAS)
-    now, later = (0, str(count)) if is_held and count else (count, None)
-    if (now, later) == (replicas(deployment), stored):
+    full = _replicas_after_hold(deployment)
+    count, note = (limit, f"{limit}/{full}") if limit is not None and limit < full else (full, None)
+    if (count, note) == (replicas(deployment), _annotations(deployment).get(labels.HELD_REPLICAS)):
         return deployment
-    return with_annotation(_scaled(deployment, now), labels.HELD_REPLICAS, later)
+    return with_annotation(_scaled(deployment, count), labels.HELD_REPLICAS, note)
 
 
 def with_annotation(deployment: Mapping[str, Any], name: str, value: str | None) -> Mapping[str, Any]:
@@ -95,13 +97,14 @@ def with_annotation(deployment: Mapping[str, Any], name: str, value: str | None)
 
 
 def is_held(live: Object) -> bool:
-    """Return whether the function `with_hold` has scaled a Deployment to 0."""
+    """Return whether the function `with_hold` has scaled a Deployment down."""
     return replicas(live) != _replicas_after_hold(live)
 
 
 def _replicas_after_hold(deployment: Mapping[str, Any]) -> int:
-    stored = _annotations(deployment).get(labels.HELD_REPLICAS, "")
-    return replicas(deployment) or (int(stored) if stored.isdecimal() and len(stored) < 10 else 0)
+    count = replicas(deployment)
+    note = re.fullmatch(rf"{count}/([0-9]{{1,9}})", _annotations(deployment).get(labels.HELD_REPLICAS, ""))
+    return int(note[1]) if note else count
 
 
 def _scaled(deployment: Mapping[str, Any], count: int) -> dict[str, Any]:
@@ -181,7 +184,7 @@ def max_unavailable(live: Object, replicas: int) -> int:
 
 def is_available(live: Object) -> bool:
     """Return whether all replicas are rolled out and available. A Deployment that is scaled to 0 is not available."""
-    return replicas(live) > 0 and readiness(live).ready
+    return replicas(live) > 0 and not is_held(live) and readiness(live).ready
 
 
 def rollout_problem(live: Object) -> Problem | None:

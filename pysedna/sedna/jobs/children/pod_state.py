@@ -76,6 +76,11 @@ def may_run(pod: Object) -> bool:
     return (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
 
 
+def is_admitted(pod: Object) -> bool:
+    """Return whether a pod is active, and its node has accepted the pod."""
+    return is_active(pod) and bool((pod.get("status") or {}).get("startTime") or pod_state(pod) is PodState.RUNNING)
+
+
 def is_cut_off(pod: Object) -> bool:
     """Return whether a pod was ready when its node became unreachable.
 

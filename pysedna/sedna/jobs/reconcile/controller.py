@@ -24,6 +24,7 @@ from informers import (
     Event,
     GroupVersionKind,
     InformersError,
+    InvalidError,
     NotFoundError,
     Object,
     ObjectKey,
@@ -47,7 +48,7 @@ from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.references import resolve
 from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import check, child_names, workloads_of
-from pysedna.sedna.jobs.reconcile import batching, desired_children, lost_pods, pod_upkeep, rollouts
+from pysedna.sedna.jobs.reconcile import batching, desired_children, holds, lost_pods, pod_upkeep, rollouts
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, problem_fields, update_status
 from pysedna.sedna.jobs.reconcile.evictions import Evictions
 from pysedna.sedna.jobs.reconcile.inputs import with_inputs
@@ -307,7 +308,7 @@ class JobReconciler(Generic[S]):
                 raise Cancelled("the cache lacks a pod of the job")
 
     def _other_writes(self, snapshot: JobSnapshot, plan: Plan, context: Context) -> list[_Write]:
-        """Return the writes to objects that are not children of the job, and to the specs of running pods."""
+        """Return the writes that `apply_children` cannot make."""
         job, resource, writes = snapshot.job, context.client.resource, []
         if plan.model_status is not None:
             send = partial(resource(MODEL).patch, *plan.model_status, subresource="status")
@@ -315,6 +316,10 @@ class JobReconciler(Generic[S]):
         if plan.is_expired:
             key = job.object.key
             return [_Write("delete", job.kind, key, partial(resource(self._kind.resource).delete, key, uid=job.uid))]
+        for live, operations in holds.patches(snapshot):
+            if plan.children.get(DEPLOYMENT, {}).get(live.name, live) is live:  # otherwise the plan includes the hold
+                hold = partial(_patch_if_unchanged, context, live, operations)
+                writes.append(_Write("update", DEPLOYMENT.kind, live.key, hold))
         for pod, patch in pod_upkeep.patches(snapshot):
             writes.append(_Write("update", POD.kind, pod.key, partial(resource(POD).patch, pod.key, patch)))
         for pod in pod_upkeep.evicted_pods_to_delete(snapshot):
@@ -375,6 +380,11 @@ class JobReconciler(Generic[S]):
             self._recorder.event(
                 seen, "Normal", "SuccessfulCreate", f"Created {', '.join(names[:_NAMES_PER_EVENT])}{more}"
             )
+
+
+def _patch_if_unchanged(context: Context, deployment: Object, operations: Sequence[Mapping[str, Any]]) -> None:
+    with suppress(InvalidError):  # a test in the patch has failed, so a watch event will trigger another reconcile
+        context.client.resource(DEPLOYMENT).patch(deployment.key, operations, type="json")
 
 
 def _dry_run(context: Context, pod: Mapping[str, Any]) -> Problem | None:

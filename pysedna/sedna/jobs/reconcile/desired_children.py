@@ -22,6 +22,7 @@ from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import PodState, is_active, may_run, pod_state
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.workload import Children, Workload
+from pysedna.sedna.jobs.reconcile import holds
 from pysedna.sedna.jobs.reconcile.observed import Observed, name_taken
 
 ByName: TypeAlias = Mapping[str, Mapping[str, Any]]
@@ -70,43 +71,10 @@ def deployments_of(workloads: Sequence[Workload], planned: ByName, observed: Obs
             desired[workload.name] = found if manifest is None else _updated(found, manifest, observed, job)
         elif manifest is not None and not has_obsolete and not old_pods(workload, observed, job):
             desired[workload.name] = manifest
-    return with_holds(workloads, desired, observed, job)
-
-
-def with_holds(workloads: Sequence[Workload], desired: ByName, observed: Observed, job: Job[Any]) -> ByName:
-    """Return the Deployments, scaled to 0 while their workers must not start a pod, and otherwise scaled back."""
-    result = dict(desired)
-    for workload in (workload for workload in workloads if workload.name in desired):
-        deployment = desired[workload.name]
-        deployment = deployments.with_hold(deployment, is_held=_must_not_start(workload, deployment, observed, job))
-        # The Deployment controller does not notice that `pod_upkeep` has taken a lost pod out of the Deployment's
-        # selector. A changed annotation makes the controller look at the pods again.
-        lost = [pod for pod in observed.lost if labels.slot_of(pod.labels, job.kind) == workload.slot]
-        released = ",".join(pod.name for pod in lost if labels.APP not in pod.labels)
-        result[workload.name] = deployments.with_annotation(deployment, labels.LOST_PODS, released or None)
-    return result
-
-
-def _must_not_start(workload: Workload, deployment: Mapping[str, Any], observed: Observed, job: Job[Any]) -> bool:
-    """Return whether a Deployment must not create pods now. A Deployment with a running pod is never held up.
-
-    A pinned worker waits while its repeated evictions delay it. The scheduler moves any other worker to a healthy node.
-    A Deployment with the strategy Recreate waits for the old pods that its selector matches. We make it wait for the
-    worker's adopted pod too, and for the terminating pods of other workers of its type on its node.
-    """
-    adopted = adopted_pods(workload, observed, job)
-    if any(pod_state(pod) is PodState.RUNNING and pod not in adopted for pod in observed.pods_of(workload, job)):
-        return False
-    if workload.node and observed.evictions.is_delayed(workload):
-        return True
-    selector = deployment["spec"]["selector"]["matchLabels"]
-    others = [pod for pod in observed.stopping_beside(workload, job) if not selector.items() <= pod.labels.items()]
-    return deployments.is_recreated(deployment) and any(map(may_run, [*adopted, *others]))
-
-
-def adopted_pods(workload: Workload, observed: Observed, job: Job[Any]) -> list[Object]:
-    """Return the pods without a Deployment that Sedna's Global Manager has started for a worker of a service."""
-    return [pod for pod in observed.pods_of(workload, job) if labels.ADOPTED in pod.annotations]
+        # A new template and its hold must be written together, or the Deployment would create a pod in between.
+        if desired.get(workload.name, found) is not found:
+            desired[workload.name] = holds.adjusted(desired[workload.name], workload, observed, job)
+    return desired
 
 
 def pods_of_service(workloads: Sequence[Workload], planned: ByName, observed: Observed, job: Job[Any]) -> ByName:
@@ -128,7 +96,7 @@ def pods_of_service(workloads: Sequence[Workload], planned: ByName, observed: Ob
         pod.name: pod
         for workload in workloads
         if not is_replaced(workload)
-        for pod in adopted_pods(workload, observed, job)
+        for pod in observed.adopted_pods(workload, job)
         if is_active(pod) and pod.name in observed.of(POD)
     }
 

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from informers import Object
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.labels import Slot
-from pysedna.sedna.jobs.children.pod_state import PodState, eviction_message, pod_state
+from pysedna.sedna.jobs.children.pod_state import PodState, eviction_message, is_admitted, pod_state
 from pysedna.sedna.jobs.children.problems import EVICTED, Problem
 from pysedna.sedna.jobs.children.workload import Workload
 from workqueue.rate_limiters import exponential_delay
@@ -55,23 +55,29 @@ class Eviction:
 
 @dataclass(frozen=True, slots=True)
 class Evictions:
-    """The recent evictions of one job's workers at the time `now`. `known` has the UIDs of the evicted pods."""
+    """The recent evictions of one job's workers at the time `now`.
+
+    `known` has the UIDs of the evicted pods. It is None until the manager has seen the job's pods.
+    """
 
     now: float = 0.0
     latest: Mapping[Slot, Eviction] = field(default_factory=dict)
-    known: Set[str] = frozenset()
+    known: Set[str] | None = None
 
     def after(self, pods: Sequence[Object], kind: str, now: float) -> Evictions:
         """Return the evictions, updated with the job's current pods. `kind` is the kind of the job."""
         latest = {slot: each for slot, each in self.latest.items() if now < each.seen + each.delay + FORGET_SECONDS}
-        running = {labels.slot_of(pod.labels, kind) for pod in pods if pod_state(pod) is PodState.RUNNING}
         evicted = [pod for pod in pods if pod_state(pod) is PodState.EVICTED]
-        for pod in evicted:
-            slot, spec_hash = labels.slot_of(pod.labels, kind), labels.spec_hash_of(pod, kind)
+        # A ReplicaSet may create several pods before we can stop it. The pods that we find at the same time or during
+        # a delay therefore count as a single eviction.
+        new = {labels.slot_of(pod.labels, kind): pod for pod in evicted if pod.uid not in (self.known or ())}
+        if self.known is None:  # after a start of the manager, an evicted pod may have been replaced long ago
+            replaced = {labels.slot_of(pod.labels, kind) for pod in pods if is_admitted(pod)}
+            new = {slot: pod for slot, pod in new.items() if slot not in replaced}
+        for slot, pod in new.items():
+            spec_hash = labels.spec_hash_of(pod, kind)
             last = latest[slot] if slot in latest and latest[slot].spec_hash == spec_hash else None
-            # A ReplicaSet may create several pods before we can stop it. These pods count as a single eviction.
-            is_same_eviction = last is not None and now < last.seen + last.delay
-            if pod.uid not in self.known and slot not in running and not is_same_eviction:
+            if last is None or now >= last.seen + last.delay:
                 latest[slot] = Eviction(last.count + 1 if last else 1, now, spec_hash, eviction_message(pod))
         return Evictions(now, latest, {pod.uid for pod in evicted})
 

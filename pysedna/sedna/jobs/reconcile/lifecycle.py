@@ -182,8 +182,7 @@ class KeepsRunning(Lifecycle):
     def plan(self, snapshot: JobSnapshot) -> Plan:
         job, workloads, observed = snapshot.job, snapshot.workloads, snapshot.observed
         if snapshot.problem is not None:
-            existing = desired_children.with_holds(workloads, observed.of(DEPLOYMENT), observed, job)
-            return Plan({DEPLOYMENT: existing}, snapshot.problem)
+            return Plan(problem=snapshot.problem)
         manifests, problems = snapshot.manifests(workloads)
         waiting = [
             Problem(problem.reason, f"{workload.worker.type} worker: {problem.message}")

@@ -63,6 +63,10 @@ class Observed:
             return [pod] if pod is not None else []
         return [pod for pod in self.pods if labels.slot_of(pod.labels, job.kind) == workload.slot]
 
+    def adopted_pods(self, workload: Workload, job: Job[Any]) -> list[Object]:
+        """Return the pods without a Deployment that Sedna's Global Manager has started for a worker of a service."""
+        return [pod for pod in self.pods_of(workload, job) if labels.ADOPTED in pod.annotations]
+
     def lost_beside(self, workload: Workload, job: Job[Any]) -> list[Object]:
         """Return the lost pods that block a worker, because they have its type and may still run on its node."""
         return [pod for pod in self.lost if _is_beside(pod, workload, job)]

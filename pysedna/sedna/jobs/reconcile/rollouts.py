@@ -31,7 +31,6 @@ from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, R
 from pysedna.sedna.jobs.children.references import storage_of
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.workload import Workload
-from pysedna.sedna.jobs.reconcile.desired_children import adopted_pods
 from pysedna.sedna.jobs.reconcile.inputs import models_hash
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Rollout
 
@@ -204,13 +203,13 @@ def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:
     if workload.kind == POD:
         return running
     live = observed.of(DEPLOYMENT).get(workload.name)
-    if live is None or deployments.is_held(live):  # the worker may have an adopted pod without a Deployment
-        adopted = filter(is_active, adopted_pods(workload, observed, job))
+    if live is None or not deployments.replicas(live):  # the worker may have an adopted pod without a Deployment
+        adopted = filter(is_active, observed.adopted_pods(workload, job))
         return {labels.spec_hash_of(pod, job.kind) for pod in adopted} if workload.is_recreated(job) else set()
     if live.deletion_timestamp is not None:
         return set()
     replicas = deployments.replicas(live) if workload.worker.replicas is None else workload.worker.replicas
-    if not replicas or not deployments.replicas(live):
+    if not replicas:
         return set()
     if (current := deployments.template_hash(live, job.kind)) != workload.spec_hash:
         stops_first = workload.is_recreated(job) or deployments.max_unavailable(live, replicas) > 0

@@ -38,7 +38,6 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     report,
     set_condition,
 )
-from pysedna.sedna.jobs.reconcile.desired_children import adopted_pods
 from pysedna.sedna.jobs.reconcile.inputs import downloaded_models
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
@@ -86,7 +85,7 @@ def _state(job: Job[Any], workload: Workload, observed: Observed, is_held: bool)
     if workload.kind == POD:  # the worker is a pod without a Deployment, adopted from Sedna's Global Manager
         return _state_of_pod(job, workload, observed.of(POD)[workload.name])
     found, pods = observed.of(DEPLOYMENT).get(workload.name), observed.pods_of(workload, job)
-    adopted = [pod for pod in adopted_pods(workload, observed, job) if pod_state(pod) is PodState.RUNNING]
+    adopted = [pod for pod in observed.adopted_pods(workload, job) if pod_state(pod) is PodState.RUNNING]
     old_worker_serves = adopted or (is_held and found is not None and deployments.is_available(found))
     waits = [f"the old {worker} worker still serves"] if old_worker_serves else []
     if found is None:

@@ -1,0 +1,72 @@
+"""Decides when a Deployment must not create pods, and when it must stop waiting for a lost pod. Does no I/O.
+
+A Deployment has no setting for either. To keep a Deployment from creating pods, we *hold* it, which means that we scale
+it down for a while (see `deployments.with_hold`). A hold never changes the Deployment's template.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from informers import Object
+from informers.kinds import DEPLOYMENT
+from pysedna.sedna.jobs.children import deployments, labels
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.pod_state import is_admitted, may_run
+from pysedna.sedna.jobs.children.workload import Workload
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
+
+
+def adjusted(deployment: Mapping[str, Any], workload: Workload, observed: Observed, job: Job[Any]) -> Mapping[str, Any]:
+    """Return a worker's Deployment or its manifest, held or released. Return the argument itself if nothing changes."""
+    deployment = deployments.with_hold(deployment, _limit(deployment, workload, observed, job))
+    # The Deployment controller does not notice that `pod_upkeep` has taken a lost pod out of the Deployment's selector.
+    # A changed annotation makes the controller look at the pods again.
+    lost = [pod for pod in observed.lost if labels.slot_of(pod.labels, job.kind) == workload.slot]
+    released = ",".join(pod.name for pod in lost if labels.APP not in pod.labels)
+    return deployments.with_annotation(deployment, labels.LOST_PODS, released or None)
+
+
+def patches(snapshot: JobSnapshot) -> Iterator[tuple[Object, list[dict[str, Any]]]]:
+    """Yield each existing Deployment that `adjusted` changes, with a JSON patch.
+
+    A Deployment whose pods are rejected changes its status many times per second, so a write that requires a certain
+    resourceVersion would keep failing. The patch requires a certain generation instead, which covers the Deployment's
+    spec and annotations.
+    """
+    for workload in snapshot.workloads:
+        live = snapshot.observed.of(DEPLOYMENT).get(workload.name)
+        if live is None or live.deletion_timestamp is not None:
+            continue
+        if (changed := adjusted(live, workload, snapshot.observed, snapshot.job)) is not live:
+            yield live, [*_operations(live, changed)]
+
+
+def _operations(live: Object, changed: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    yield {"op": "test", "path": "/metadata/uid", "value": live.uid}
+    yield {"op": "test", "path": "/metadata/generation", "value": live.generation}
+    yield {"op": "add", "path": "/spec/replicas", "value": deployments.replicas(changed)}
+    for name in (labels.HELD_REPLICAS, labels.LOST_PODS):
+        path, value = f"/metadata/annotations/{name.replace('/', '~1')}", changed["metadata"]["annotations"].get(name)
+        if value != live.annotations.get(name):
+            yield {"op": "remove", "path": path} if value is None else {"op": "add", "path": path, "value": value}
+
+
+def _limit(deployment: Mapping[str, Any], workload: Workload, observed: Observed, job: Job[Any]) -> int | None:
+    """Return how many pods a Deployment may have now, or None if it may create pods.
+
+    A held Deployment keeps the pods that their nodes have admitted. A Deployment is held in two cases:
+
+    - With the strategy Recreate, a Deployment waits for the old pods that its selector matches. We make it wait for the
+      worker's adopted pod too, and for the terminating pods of other workers of its type on its node.
+    - A pinned worker waits while its repeated evictions delay it. The scheduler moves other workers to healthy nodes.
+    """
+    adopted = observed.adopted_pods(workload, job)
+    admitted = [pod for pod in observed.pods_of(workload, job) if is_admitted(pod) and pod not in adopted]
+    selector = deployment["spec"]["selector"]["matchLabels"]
+    others = [pod for pod in observed.stopping_beside(workload, job) if not selector.items() <= pod.labels.items()]
+    if deployments.is_recreated(deployment) and any(map(may_run, [*adopted, *others])):
+        current: str = deployment["spec"]["template"]["metadata"]["labels"].get(labels.hash_label(job.kind), "")
+        return sum(labels.spec_hash_of(pod, job.kind) == current for pod in admitted)  # Recreate stops the other pods
+    return len(admitted) if workload.node and observed.evictions.is_delayed(workload) else None
