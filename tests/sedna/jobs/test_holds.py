@@ -97,3 +97,18 @@ def test_a_new_manager_does_not_count_the_evicted_pods_that_were_replaced_before
     scene.settle()
     assert scene.replicas() == 3
     assert "WorkerEvicted" not in [event.reason for event in scene.recorder.events]
+
+
+def test_pods_that_were_rejected_for_the_room_of_their_predecessor_cause_no_delay() -> None:
+    scene = Scene()
+    scene.scale(1)
+    world.settle(scene.cluster, scene.manager)
+    scene.cluster.patch(world.MODEL, "model", {"spec": {"url": "https://host/new.pb"}})
+    scene.settle()
+    for _ in range(3):  # the old worker stays while a download pod runs
+        pods = (pod for pod in scene.cluster.all(world.POD) if "-download-" not in pod["metadata"]["name"])
+        name = next(pod["metadata"]["name"] for pod in pods if pod["status"]["phase"] == "Pending")
+        rejected = {"status": {"phase": "Failed", "reason": "OutOfmemory"}}
+        scene.cluster.patch(world.POD, name, rejected, subresource="status")
+        scene.settle()
+    assert "WorkerEvicted" not in [event.reason for event in scene.recorder.events]

@@ -15,8 +15,9 @@ from dataclasses import dataclass, field
 
 from informers import Object
 from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.children.exclusive import lacks_room
 from pysedna.sedna.jobs.children.labels import Slot
-from pysedna.sedna.jobs.children.pod_state import PodState, eviction_message, is_admitted, pod_state
+from pysedna.sedna.jobs.children.pod_state import PodState, eviction_message, is_admitted, may_run, pod_state
 from pysedna.sedna.jobs.children.problems import EVICTED, Problem
 from pysedna.sedna.jobs.children.workload import Workload
 from workqueue.rate_limiters import exponential_delay
@@ -77,7 +78,7 @@ class Evictions:
         for slot, pod in new.items():
             spec_hash = labels.spec_hash_of(pod, kind)
             last = latest[slot] if slot in latest and latest[slot].spec_hash == spec_hash else None
-            if last is None or now >= last.seen + last.delay:
+            if (last is None or now >= last.seen + last.delay) and not _waits_for_predecessor(pod, pods, kind):
                 latest[slot] = Eviction(last.count + 1 if last else 1, now, spec_hash, eviction_message(pod))
         return Evictions(now, latest, {pod.uid for pod in evicted})
 
@@ -102,3 +103,15 @@ class Evictions:
         found = self.latest.get(workload.slot)
         # The pods of a Deployment that was adopted from Sedna's Global Manager have no spec hash.
         return found if found is not None and found.spec_hash in (workload.spec_hash, "") else None
+
+
+def _waits_for_predecessor(pod: Object, pods: Sequence[Object], kind: str) -> bool:
+    """Return whether a node has rejected a pod because an older version of the worker occupies the room.
+
+    The manager then stops the older version (see `desired_children`). A delay would leave the node without a worker.
+    """
+    slot, spec_hash = labels.slot_of(pod.labels, kind), labels.spec_hash_of(pod, kind)
+    return lacks_room(pod) and any(
+        labels.slot_of(other.labels, kind) == slot and labels.spec_hash_of(other, kind) != spec_hash
+        for other in filter(may_run, pods)
+    )
