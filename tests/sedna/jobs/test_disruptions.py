@@ -101,6 +101,9 @@ def test_an_edit_does_not_wait_for_the_delay_of_evictions(running: FederatedScen
     running.edit("16")
     running.pass_time(2)
     assert (running.status()["phase"], running.status()["active"]) == ("Running", 3)
+    running.edit("32")
+    running.pass_time(2)
+    assert evict(running) == 0, "an undone edit does not bring back the count"
 
 
 def test_the_status_is_the_same_in_both_states_of_a_crash_loop(running: Any) -> None:

@@ -67,7 +67,15 @@ class Evictions:
 
     def after(self, pods: Sequence[Object], kind: str, now: float) -> Evictions:
         """Return the evictions, updated with the job's current pods. `kind` is the kind of the job."""
-        latest = {slot: each for slot, each in self.latest.items() if now < each.seen + each.delay + FORGET_SECONDS}
+        hashes: dict[Slot, set[str]] = {}
+        for pod in pods:
+            hashes.setdefault(labels.slot_of(pod.labels, kind), set()).add(labels.spec_hash_of(pod, kind))
+        latest = {
+            slot: each
+            for slot, each in self.latest.items()
+            if now < each.seen + each.delay + FORGET_SECONDS
+            if slot not in hashes or each.spec_hash in hashes[slot]  # otherwise an edit has replaced the worker
+        }
         evicted = [pod for pod in pods if pod_state(pod) is PodState.EVICTED]
         # A ReplicaSet may create several pods before we can stop it. The pods that we find at the same time or during
         # a delay therefore count as a single eviction.
