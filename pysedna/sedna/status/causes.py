@@ -152,7 +152,8 @@ def lost_node(node: Node, job: Job | None = None) -> Finding:
     """Return the finding for a node that is not ready. If `job` is given, the finding lists it as affected."""
     title = f"Node {node.name} is not ready"
     advice = "Check its power, its network and its kubelet"
-    advice += " (EdgeCore). Workers there may still be running, so jobs wait until it is back or has been deleted."
+    advice += " (EdgeCore). Workers there may still be running. If the node will not return, remove its workers from"
+    advice += " their jobs, and delete the Node."
     command = ("kubectl", "describe", "node", node.name)
     return Finding(title, title, node.message, advice, command, node.since, node.name, (job.id,) if job else ())
 

@@ -107,6 +107,8 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
     stored = status.get("conditions") or ()
     created = str(obj.creation_timestamp or "")
     mine = [pod for pod in pods if pod.labels.get(labels.uid_label(obj.kind)) == obj.uid]
+    if status.get("phase") == "Running" and not status.get("reason") and not has_new_spec(obj):
+        mine = [pod for pod in mine if pod.deletion_timestamp is None]  # the job has gone on without these pods
     workers = _workers(obj.kind, _current(obj.kind, mine), warnings, now)
     round = None
     if stored and stored[-1].get("stage"):

@@ -33,6 +33,13 @@ def test_a_failed_pod_is_left_out_once_it_has_a_successor() -> None:
     assert [worker.state for worker in job_of(job(), [old], {}, NOW).workers] == ["failed"]
 
 
+@pytest.mark.parametrize(("phase", "count"), [("Pending", 1), ("Running", 0)])
+def test_a_terminating_pod_is_no_worker_of_a_job_that_has_gone_on(phase: str, count: int) -> None:
+    lost = pod("defects-train-2", running()).to_dict()
+    lost["metadata"]["deletionTimestamp"] = ago(60)
+    assert len(job_of(job(phase=phase), [Object.from_dict(lost)], {}, NOW).workers) == count
+
+
 def test_pods_of_an_earlier_job_with_the_same_name_are_left_out() -> None:
     earlier = pod().to_dict()
     earlier["metadata"]["labels"]["federatedlearningjob.sedna.io/uid"] = "uid-0"
