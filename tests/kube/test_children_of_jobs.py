@@ -21,6 +21,7 @@ from pysedna.controller import Cancelled
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge.stages import put
 from pysedna.sedna.jobs import JobOptions, add_job_controller
+from pysedna.sedna.jobs.children.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.downloader import Downloader
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.problems import Problem
@@ -236,11 +237,14 @@ class Player:
         listed = [obj for kind in CHILDREN for obj in self.client.resource(kind).list(namespace=self.namespace).items]
         return [obj for obj in listed if obj.controller is not None and obj.controller.kind == self.kind.name]
 
+    def lasting_children(self) -> list[Object]:
+        return [child for child in self.children() if not is_download_pod(child, self.kind.name)]
+
     def play(self) -> set[str]:
         """Reconcile until the children are left alone and have all of their manifests. Return what was done."""
         done: set[str] = set()
         for _ in range(10):
-            before = {child.uid: self.version(child) for child in self.children()}
+            before = {child.uid: self.version(child) for child in self.lasting_children()}
             job, is_complete = self.job(), False
             with suppress(Cancelled):  # the controllers of Kubernetes write the status of a child at any time
                 setup = partial(add_job_controller, kind=self.kind, options=None, sink=None)
@@ -249,7 +253,11 @@ class Player:
             for pod in self.children():
                 if pod.deletion_timestamp is not None:
                     self.client.resource("v1", "Pod").delete(pod.key, grace_period=0)
-            children = self.children()
+                elif is_download_pod(pod, self.kind.name):
+                    succeeded = {"status": {"phase": "Succeeded"}}
+                    self.client.resource("v1", "Pod").patch(pod.key, succeeded, subresource="status")
+                    is_complete = False
+            children = self.lasting_children()
             after = {child.uid: self.version(child) for child in children}
             self.assert_whole(job, [child for child in children if before.get(child.uid) != after[child.uid]])
             if is_complete and before == after:
