@@ -133,10 +133,13 @@ def _starts_web_page(response: httpx2.Response, first: bytes) -> bool:
 
     Some servers declare every file as HTML, and some gateways declare nothing, so the content counts too.
     """
+    has_validator = "etag" in response.headers or "last-modified" in response.headers
+    if response.history and not has_validator and response.headers.get("content-type", "").startswith("text/"):
+        return True  # a gateway has redirected the request to a text that it has generated
     if not is_web_page(response):
         return _HTML.match(first) is not None
     if not first:  # a gateway may redirect with the header Refresh, whereas an empty file has a version
-        return not _version(response.headers)
+        return not has_validator
     return first.startswith(_STARTS_OF_HTML) or "content-encoding" in response.headers
 
 

@@ -219,15 +219,17 @@ def test_an_empty_file_or_a_wrong_content_type_is_no_obstacle(web: WebServer, si
         (b"", {"Content-Type": "text/html", "Refresh": "0; url=/login"}),
         (gzip.compress(b"<html>"), {"Content-Type": "text/html", "Content-Encoding": "gzip"}),
         (b"\n<!DOCTYPE html>", {}),
+        (b"Please log in", {"Content-Type": "text/plain"}),
     ],
-    ids=["empty", "compressed", "undeclared"],
+    ids=["empty", "compressed", "undeclared", "plain text"],
 )
 def test_the_page_of_a_gateway_does_not_replace_the_model(
     web: WebServer, site: Site, content: bytes, headers: dict[str, str]
 ) -> None:
-    site.start("first", web.url)
+    url = web.url.replace("/dir", "/moved") if headers.get("Content-Type") == "text/plain" else web.url
+    site.start("first", url)
     web.content, web.headers, web.ignores_range = content, {"ETag": None, **headers}, True
-    assert site.start("second", web.url) == MODEL
+    assert site.start("second", url) == MODEL
 
 
 def test_a_link_that_makes_no_progress_fails(web: WebServer, site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
