@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from typing import Literal
 
-from informers import AlreadyExistsError, ApiError, InvalidError, Json, Object
+from informers import AlreadyExistsError, ApiError, InvalidError, Json, Object, OwnerReference
 from pysedna.controller.children import changes, fields, tracking
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.obstacles import is_quota_used_up
@@ -237,22 +237,19 @@ def release(owner: Owner, stored: Object) -> Write | None:
 
 def update_reference(owner: Owner, stored: Object) -> Write | None:
     """Return the write that updates the child's reference to `owner`, or None if the reference is current."""
-    if not _has_outdated_reference(owner, stored):
+    if not any(each.uid == owner.obj.uid and _is_outdated(each, owner) for each in stored.owner_references):
         return None
     references = [*other_references(owner, stored), owner.reference]
     return Write("patch", {"metadata": {"ownerReferences": references, **preconditions(stored)}}, *_TAKEN[Relation.OWN])
 
 
-def _has_outdated_reference(owner: Owner, stored: Object) -> bool:
-    """Return whether the child refers to the owner's uid, but under another API version or kind.
+def _is_outdated(reference: OwnerReference, owner: Owner) -> bool:
+    """Return whether a reference to the owner names another API version or kind than the owner has.
 
     The garbage collector looks up an owner by API version and kind. It never deletes the child if the old version was
     removed from the owner's CRD, or if an earlier operator wrote a kind that does not exist.
     """
-    current = owner.obj.api_version, owner.obj.kind
-    return any(
-        each.uid == owner.obj.uid and (each.api_version, each.kind) != current for each in stored.owner_references
-    )
+    return (reference.api_version, reference.kind) != (owner.reference["apiVersion"], owner.reference["kind"])
 
 
 def needs_finalizer(owner: Owner, desired: Desired) -> bool:
@@ -305,7 +302,7 @@ def _tracking_patch(
     if stored.labels.get(tracking.CONTROLLER) != owner.reconciler:
         patch["labels"] = {tracking.CONTROLLER: owner.reconciler}
     if is_referenced:
-        if stored.controller is None or _has_outdated_reference(owner, stored):
+        if (controller := stored.controller) is None or _is_outdated(controller, owner):
             patch["ownerReferences"] = [*other_references(owner, stored), owner.reference]
     elif not patch:
         return release(owner, stored)
