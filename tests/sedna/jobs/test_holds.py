@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from informers import InvalidError
 from pysedna.sedna.jobs import feature_extraction
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
@@ -112,3 +113,14 @@ def test_pods_that_were_rejected_for_the_room_of_their_predecessor_cause_no_dela
         scene.cluster.patch(world.POD, name, rejected, subresource="status")
         scene.settle()
     assert "WorkerEvicted" not in [event.reason for event in scene.recorder.events]
+
+
+def test_a_policy_that_denies_the_end_of_a_hold_is_reported_and_the_end_is_retried() -> None:
+    scene, denial = Scene(), InvalidError("a policy denies the request")
+    scene.reject_twice()
+    scene.manager.fault = lambda verb, kind, key: denial if (verb, kind) == ("patch", world.DEPLOYMENT) else None
+    world.pass_time(scene.cluster, scene.manager, 15)
+    assert "a policy denies the request" in (scene.cluster.find(KIND, "a") or {})["status"]["message"]
+    scene.manager.fault = lambda verb, kind, key: None
+    world.pass_time(scene.cluster, scene.manager, 60)
+    assert scene.replicas() == 3

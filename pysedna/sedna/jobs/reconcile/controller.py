@@ -383,8 +383,17 @@ class JobReconciler(Generic[S]):
 
 
 def _patch_if_unchanged(context: Context, deployment: Object, operations: Sequence[Mapping[str, Any]]) -> None:
-    with suppress(InvalidError):  # a test in the patch has failed, so a watch event will trigger another reconcile
-        context.client.resource(DEPLOYMENT).patch(deployment.key, operations, type="json")
+    """Send a JSON patch that tests the Deployment's UID and generation. Do nothing if the Deployment has changed.
+
+    The server answers with 422 both if such a test fails and if an admission policy denies the patch.
+    """
+    resource = context.client.resource(DEPLOYMENT)
+    try:
+        resource.patch(deployment.key, operations, type="json")
+    except InvalidError:
+        live = resource.get(deployment.key)
+        if (live.uid, live.generation) == (deployment.uid, deployment.generation):
+            raise
 
 
 def _dry_run(context: Context, pod: Mapping[str, Any]) -> Problem | None:
