@@ -1,9 +1,9 @@
 """Decides which pods a learning job needs in each state of its rounds, and computes its status. Does no I/O.
 
 A job has at most one pod each for training, evaluation and inference, and each pod has the same name in every round. A
-new training pod can thus be created only after the previous training pod is deleted, so two training pods never run at
-once. The logs of the last training are kept until the next training starts. The state transitions are in the module
-`rounds`.
+new training pod can thus be created only after the previous training pod is deleted, so two training pods do not run at
+once. The only exception is a pod on a lost node (see `lost_pods`). The logs of the last training are kept until the
+next training starts. The state transitions are in the module `rounds`.
 """
 
 from __future__ import annotations

@@ -142,7 +142,7 @@ def _match(
 def _with_deployment_name(workload: Workload, live: Mapping[str, Object], job: Job[Any]) -> Workload:
     """Return the workload with the name of the worker's Deployment, if that name has a random suffix.
 
-    Sedna 0.6 generates such names, and sometimes creates a Deployment twice. The newest Deployment is kept.
+    Sedna 0.6 generates such names. If a worker has several such Deployments, the newest is kept.
     """
     if workload.name in live:
         return workload
