@@ -1,4 +1,4 @@
-"""A *blob* is a file in the cache, which holds the bytes of one file that have been downloaded so far.
+"""A *blob* is the cached copy of a file. During the download, the blob holds the bytes that have arrived so far.
 
 A power cut or an administrator may have damaged a blob, so each pod verifies the blobs that it uses. A hub states the
 hash of each file in advance. Other servers often state no hash at all. For their files, we hash the bytes as they

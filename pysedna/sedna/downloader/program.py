@@ -58,7 +58,7 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def download(open_source: Callable[[], Source | None], cache: Cache, copy: PodCopy, edition: str) -> Report:
-    """Give the pod its copy of the files of a source. Raises DownloadError or OSError.
+    """Put the files of a source into the pod's volume. Raises DownloadError or OSError.
 
     :param open_source: returns the source, or None if there is nothing to download.
     :param edition: an earlier download can stand in for an unavailable source only if it had the same edition.

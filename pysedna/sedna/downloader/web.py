@@ -112,7 +112,10 @@ class WebSource:
 
 @asynccontextmanager
 async def get(url: str, headers: Mapping[str, str]) -> AsyncIterator[httpx2.Response]:
-    """Yield the response to a GET request, after redirects. Raises UnreachableError, also while the body is read."""
+    """Send a GET request, follow its redirects, and yield the response.
+
+    :raises UnreachableError: the request has failed, or the connection has broken while the caller reads the body.
+    """
     try:
         async with _new_client() as client, client.stream("GET", url, headers=headers) as response:
             yield response

@@ -32,7 +32,7 @@ NODE_CACHES = "/var/lib/pysedna/hub"  # with another path, every node would down
 CACHE_VOLUME = "sedna-download-cache"
 _CACHE_MOUNT = {"name": CACHE_VOLUME, "mountPath": "/download-cache"}
 _CONTAINER_PREFIX = "sedna-download-"
-# A pod outlives an upgrade of the manager, so its containers may have the name that an earlier manager has given them.
+# An earlier release named these containers hub-download-N, and its pods keep running after an upgrade.
 _CONTAINER_NAME = re.compile(rf"({_CONTAINER_PREFIX}|hub-download-)\d+")
 _FAILURES: Mapping[int, Problem] = {
     Failure.NOT_FOUND: Problem(DOWNLOAD_FAILED, "the file does not exist"),

@@ -28,7 +28,7 @@ REPORT_SECONDS = 5.0  # how long a reachable kubelet may take to report that a p
 
 
 def set_aside(snapshot: JobSnapshot) -> JobSnapshot:
-    """Return the snapshot with the lost pods moved to `Observed.lost`, and with pod names that they do not occupy."""
+    """Return the snapshot with the lost pods moved to `Observed.lost`, and with free names for their successors."""
     observed, job = snapshot.observed, snapshot.job
     lost = {pod.uid: pod for pod, seconds in _terminating(snapshot) if seconds <= 0}
     observed = replace(

@@ -72,7 +72,7 @@ class Observed:
         return [pod for pod in self.lost if _is_beside(pod, workload, job)]
 
     def stopping_beside(self, workload: Workload, job: Job[Any]) -> list[Object]:
-        """Return the result of `lost_beside`, and the terminating pods that it will include if they get lost."""
+        """Return the terminating pods, lost or not, that have the worker's type and may still run on its node."""
         pods = (*self.lost, *(pod for pod in self.pods if pod.deletion_timestamp is not None))
         return [pod for pod in pods if _is_beside(pod, workload, job)]
 
