@@ -150,6 +150,14 @@ def spec_hash(parts: Any) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:HASH_LENGTH]
 
 
+def models_hash(spec_hash: str) -> str:
+    """Return the part of a worker's spec hash after the "-", which is the hash of the locations of its Models.
+
+    The result is empty unless the worker serves Models.
+    """
+    return spec_hash.partition("-")[2]
+
+
 def _canonical(value: Any) -> Any:
     if isinstance(value, Mapping):
         return {str(key): _canonical(part) for key, part in value.items() if part is not None}

@@ -15,10 +15,11 @@ from informers import GroupVersionKind, Object
 from informers.kinds import SECRET
 from informers.support import redact_url
 from pysedna.sedna.api import Dataset, Model
-from pysedna.sedna.api.common import DATASET, MODEL
+from pysedna.sedna.api.common import DATASET, MODEL, Base
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children import problems
 from pysedna.sedna.jobs.children.downloader import Downloader
+from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import (
     Storage,
@@ -33,6 +34,32 @@ from pysedna.sedna.jobs.children.worker import Input
 Annotations = Mapping[str, str]
 
 
+class Version(Base, frozen=True, kw_only=True):
+    """The fields of a Model's spec that decide which files a worker gets. The format matters only on a hub."""
+
+    url: str
+    credential_name: str | None = None
+    format: str = ""
+
+    @classmethod
+    def of(cls, model: Model) -> Version:
+        """Return the current version of a Model."""
+        spec = model.spec
+        return cls(
+            url=spec.url, credential_name=spec.credential_name, format=spec.format if is_on_hub(spec.url) else ""
+        )
+
+    @property
+    def location(self) -> tuple[str | None, ...]:
+        """The values that go into the spec hash of a worker that serves this version."""
+        return self.url, self.credential_name, *([self.format] if self.format else [])
+
+    @property
+    def id(self) -> str:
+        """A short hash that identifies the version."""
+        return spec_hash(self.location)
+
+
 @dataclass(frozen=True, slots=True)
 class ResolvedReferences:
     """The referenced Models, Datasets and Secrets that exist, by name, and the manager's options for storage.
@@ -45,6 +72,13 @@ class ResolvedReferences:
     secrets: Mapping[str, Annotations] = field(default_factory=dict)
     host_paths: HostPaths = DEFAULT_HOST_PATHS
     downloader: Downloader = field(default_factory=Downloader)
+
+    def with_version(self, name: str, version: Version | None) -> ResolvedReferences:
+        """Return the references as if the Model `name` had another version. A missing Model stays missing."""
+        if version is None or not isinstance(model := self.models.get(name), Model):
+            return self
+        spec = msgspec.structs.replace(model.spec, **msgspec.structs.asdict(version))
+        return replace(self, models={**self.models, name: msgspec.structs.replace(model, spec=spec)})
 
 
 def references(inputs: Iterable[Input]) -> list[tuple[GroupVersionKind, str]]:

@@ -34,8 +34,7 @@ from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pinning import pinned_node, with_outage_tolerations
 from pysedna.sedna.jobs.children.pod_state import node_name
 from pysedna.sedna.jobs.children.problems import AWAY_FROM_DATASET, INPUTS_CHANGED, Problem, combine
-from pysedna.sedna.jobs.children.references import ResolvedReferences, read_dataset, read_model, references
-from pysedna.sedna.jobs.children.storage import is_on_hub
+from pysedna.sedna.jobs.children.references import ResolvedReferences, Version, read_dataset, read_model, references
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
@@ -64,14 +63,6 @@ def away_from_dataset(snapshot: JobSnapshot) -> Problem | None:
         for pod in snapshot.observed.pods_of(workload, snapshot.job)
         if (node := node_name(pod)) not in ("", home)
     )
-
-
-def models_hash(spec_hash: str) -> str:
-    """Return the part of a worker's spec hash after the "-", which is the hash of the locations of its Models.
-
-    The result is empty unless the worker serves Models.
-    """
-    return spec_hash.partition("-")[2]
 
 
 def downloaded_models(pods: Iterable[Object], kind: str) -> list[dict[str, Any]] | None:
@@ -279,11 +270,7 @@ def _follow_models(workload: Workload, snapshot: JobSnapshot) -> Workload:
     models = [snapshot.references.models.get(input_.model) for input_ in worker.inputs if input_.model]
     if not serves or not models:
         return workload
-    locations = [
-        (model.spec.url, model.spec.credential_name, *([model.spec.format] if is_on_hub(model.spec.url) else []))
-        for model in models
-        if isinstance(model, Model)
-    ]
+    locations = [Version.of(model).location for model in models if isinstance(model, Model)]
     if len(locations) == len(models):
         return replace(workload, spec_hash=f"{workload.spec_hash}-{labels.spec_hash(locations)}")
     # The spec hash of this worker normally includes the locations of its Models, but one of the Models was deleted. The

@@ -31,7 +31,6 @@ from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, R
 from pysedna.sedna.jobs.children.references import storage_of
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.workload import Workload
-from pysedna.sedna.jobs.reconcile.inputs import models_hash
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Rollout
 
 RETRY_SECONDS = 60.0  # the wait before a download pod that was rejected or evicted is tried again
@@ -192,7 +191,7 @@ def _must_download_first(workload: Workload, snapshot: JobSnapshot) -> bool:
     Downloading first is useful even if the replacement has the same Model. The file may have changed, the node may not
     have cached it yet, and the new pod template may have different settings for reaching the server.
     """
-    return bool(models_hash(workload.spec_hash) and _hashes_to_stop(workload, snapshot) - {workload.spec_hash})
+    return bool(labels.models_hash(workload.spec_hash) and _hashes_to_stop(workload, snapshot) - {workload.spec_hash})
 
 
 def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:

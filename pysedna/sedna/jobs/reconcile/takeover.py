@@ -30,7 +30,6 @@ from pysedna.sedna.jobs.children.pods import with_defaults
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.children.workload import Workload
-from pysedna.sedna.jobs.reconcile.inputs import models_hash
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
 _OUTDATED = "outdated"  # the placeholder spec hash for an adopted worker that runs an earlier spec or Model
@@ -194,7 +193,7 @@ def _is_current(job: Job[Any], workload: Workload, pod_spec: Mapping[str, Any], 
     so a worker that serves Models is always compared with the Models.
     """
     worker = workload.worker
-    if not worker.adoptable or (models_hash(workload.spec_hash) and changed_models(worker, pod_spec, found)):
+    if not worker.adoptable or (labels.models_hash(workload.spec_hash) and changed_models(worker, pod_spec, found)):
         return False
     return job.generation == 1 or not drift(worker, pod_spec, found)
 
