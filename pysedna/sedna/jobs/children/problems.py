@@ -38,6 +38,11 @@ REJECTED = "WorkerRejected"
 EVICTED = "WorkerEvicted"
 SERVER_ERROR = "ServerError"
 AUTOSCALING_UNAVAILABLE = "AutoscalingUnavailable"
+INVALID_ANNOTATION = "InvalidAnnotation"
+WAITING_FOR_WAVE = "WaitingForWave"
+ROLLOUT_HALTED = "RolloutHalted"
+ROLLED_BACK = "RolledBack"
+ROLLBACK_FAILED = "RollbackFailed"
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,0 +1,98 @@
+"""Summarizes a rollout for people: in the status of the Model, in `pysedna status` and on the status page. Does no I/O.
+
+Nothing in a summary contains the credentials or the query of a URL.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Literal
+
+from informers import ObjectKey
+from pysedna.sedna.jobs.rollouts.records import Halt, Rollout, Site
+from pysedna.sedna.jobs.rollouts.waves import RESUME, Resume, Sites, is_complete, is_updated, is_waiting
+
+Phase = Literal["Running", "Complete", "Halted"]
+_NAMES = 3  # how many sites a message names
+
+
+@dataclass(frozen=True, slots=True)
+class Progress:
+    """How far the current version of a Model has come. Each site is in exactly one of the four groups.
+
+    :param updated: the sites that serve the version.
+    :param replacing: the sites that have a ticket. They are being replaced, or are going back.
+    :param waiting: the sites that serve an older version, and have yet to be replaced.
+    :param left_out: the sites that are offline, paused, skipped, starting or broken.
+    """
+
+    model: ObjectKey
+    phase: Phase
+    attempt: str
+    halt: Halt | None
+    updated: Sequence[Site]
+    replacing: Sequence[Site]
+    waiting: Sequence[Site]
+    left_out: Sequence[Site]
+
+    @property
+    def sites(self) -> int:
+        """The number of all sites."""
+        return len(self.updated) + len(self.replacing) + len(self.waiting) + len(self.left_out)
+
+    @property
+    def stuck(self) -> list[Site]:
+        """The sites that went offline or were paused during their replacement, and keep their places in the wave."""
+        holding = (site for site in self.replacing if site.ticket is not None and not site.ticket.is_free)
+        return [site for site in holding if site.state in ("Offline", "Paused") and site.trial is not None]
+
+    @property
+    def unprepared(self) -> list[Site]:
+        """The waiting sites whose download pods fail. `Site.obstacle` says why."""
+        return [site for site in self.waiting if site.obstacle]
+
+    def command(self, skip: str | None = None) -> list[str]:
+        """Return the command that resumes the rollout, and that skips a site if `skip` is the name of that site."""
+        request = Resume(self.attempt, () if skip is None else (skip,))
+        model = ["model", self.model.name, "-n", self.model.namespace]
+        return ["kubectl", "annotate", *model, "--overwrite", f"{RESUME}={request}"]
+
+    @property
+    def message(self) -> str:
+        """What the rollout has achieved and what it waits for, and the commands with which a user can help."""
+        parts = [f"{len(self.updated)} of {self.sites} sites serve the current version"]
+        if self.halt is not None:
+            retry, skip = shlex.join(self.command()), shlex.join(self.command(self.halt.site))
+            advice = f"correct the Model, or retry with `{retry}`, or skip the site with `{skip}`"
+            return f"{parts[0]}; halted at {self.halt.site}: {self.halt.cause}; {advice}"
+        if self.replacing:
+            parts.append(f"being replaced: {_names(self.replacing)}")
+        for site in self.stuck[:1]:
+            skip = shlex.join(self.command(site.name))
+            parts.append(f"{site.name} is {site.state.lower()} and keeps its place; skip the site with `{skip}`")
+        for site in self.unprepared[:1]:
+            parts.append(f"waiting for {_names(self.unprepared)}: {site.obstacle}")
+        if self.left_out:
+            parts.append(f"offline, paused, skipped or not ready: {_names(self.left_out)}")
+        return "; ".join(parts)
+
+
+def progress_of(model: ObjectKey, rollout: Rollout, sites: Sites) -> Progress:
+    """Return the progress of a Model's rollout."""
+    updated, replacing, waiting, left_out = groups = list[Site](), list[Site](), list[Site](), list[Site]()
+    for name, site in sorted(sites.items()):
+        if name in rollout.tickets:
+            replacing.append(site)
+        elif is_updated(site, rollout):
+            updated.append(site)
+        else:
+            (waiting if is_waiting(site, rollout) else left_out).append(site)
+    phase: Phase = "Halted" if rollout.halt is not None else "Complete" if is_complete(rollout, sites) else "Running"
+    return Progress(model, phase, rollout.attempt, rollout.halt, *groups)
+
+
+def _names(sites: Sequence[Site]) -> str:
+    names = list(dict.fromkeys(site.name for site in sites))
+    return ", ".join(names[:_NAMES]) + (f" and {len(names) - _NAMES} more" if len(names) > _NAMES else "")
