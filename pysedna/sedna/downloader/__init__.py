@@ -4,7 +4,8 @@ A scheme is only a *source*, which lists the files behind a URL and reads a file
 `hub` for `hf`, `web` for `http` and `https`, and `s3`. All other steps are the same for every scheme:
 
 1. `program` keeps the pod's own copy if that copy is intact. Otherwise `program` asks the source for a listing, or
-   takes an earlier listing from the cache if the source is unavailable.
+   takes an earlier listing from the cache if the source is unavailable. A worker that goes back to an earlier pod
+   template gets the listing of that template from the cache, without asking the source.
 2. `transfer` appends the bytes that the node does not have yet to the files in the `cache`, and `blob` verifies them.
 3. `pod_copy` gives the pod its own copy of the files. A running pod therefore never depends on the cache.
 

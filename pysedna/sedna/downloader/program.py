@@ -6,7 +6,7 @@ import argparse
 import errno
 import os
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -44,7 +44,9 @@ def main(arguments: Sequence[str]) -> int:
             source = partial(_index_source, given.url, given.state, open_cache(f"{given.worker}/index"), given.edition)
         else:
             source = partial(_source, given.url, given.format, given.state)
-        report = download(source, open_cache(given.worker), copy, given.edition)
+        cache = open_cache(given.worker, revision=given.revision, keep=given.keep)
+        with cache.keeping():
+            report = download(source, cache, copy, given.edition, restore=given.restore)
         if given.report:
             given.report.write_text(str(report))
     except DownloadError as error:
@@ -57,16 +59,22 @@ def main(arguments: Sequence[str]) -> int:
     return 0
 
 
-def download(open_source: Callable[[], Source | None], cache: Cache, copy: PodCopy, edition: str) -> Report:
+def download(
+    open_source: Callable[[], Source | None], cache: Cache, copy: PodCopy, edition: str, *, restore: bool = False
+) -> Report:
     """Put the files of a source into the pod's volume. Raises DownloadError or OSError.
 
     :param open_source: returns the source, or None if there is nothing to download.
     :param edition: an earlier download can stand in for an unavailable source only if it had the same edition.
+    :param restore: if the cache has an intact download for the worker's revision, use it without asking the source.
     """
     # The pod may already have a complete copy, because a kubelet runs a pod's init containers again after the node has
     # rebooted. Keep that copy, so that the pod needs no network, and its files do not change if the source has changed.
     if (commit := copy.intact_commit()) is not None:
         return Report(commit)
+    if restore and (restored := _install_cached(cache.restorable_listings(), cache, copy)):
+        _log("restored the earlier download for this revision")
+        return Report(restored.commit)
     if (source := open_source()) is None:
         copy.install(nothing := Listing.without_commit("", ()), cache, _fail)
         return Report(nothing.commit)
@@ -84,26 +92,26 @@ def _use_source(source: Source, cache: Cache, copy: PodCopy, edition: str) -> Re
         listing = replace(source.look_up(), source=identity)
     except UnavailableError as error:
         _log(f"{error}; looking for an earlier download")
-        if (report := _use_earlier_download(identity, source.revision, cache, copy)) is None:
+        earlier = (each for each in cache.complete_listings() if each.answers(identity, source.revision))
+        if (installed := _install_cached(earlier, cache, copy)) is None:
             raise DownloadError(error.failure, f"{error}, and the node has no usable copy") from None
-        return report
+        _log("using an earlier download, which may be outdated")
+        return Report(installed.commit, is_offline=True)
     copy.install(listing, cache, Transfer(source, listing, free_bytes(cache.directory), _log).fetch)
     return Report(listing.commit)
 
 
-def _use_earlier_download(identity: str, revision: str, cache: Cache, copy: PodCopy) -> Report | None:
-    """Install the newest complete download of the same URL from the cache. Return None if there is no such download."""
-    for listing in cache.complete_listings():
-        if listing.answers(identity, revision):
-            try:
-                copy.install(listing, cache, _fail)
-            except DownloadError as error:
-                if error.failure is Failure.NO_SPACE:
-                    raise
-                _log(f"cannot use an earlier download: {error}")
-            else:
-                _log("using an earlier download, which may be outdated")
-                return Report(listing.commit, is_offline=True)
+def _install_cached(listings: Iterable[Listing], cache: Cache, copy: PodCopy) -> Listing | None:
+    """Install and return the first listing whose files are intact in the cache. Return None if there is none."""
+    for listing in listings:
+        try:
+            copy.install(listing, cache, _fail)
+        except DownloadError as error:
+            if error.failure is Failure.NO_SPACE:
+                raise
+            _log(f"cannot use an earlier download: {error}")
+        else:
+            return listing
     return None
 
 
@@ -159,22 +167,27 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("state", type=Path, help="a directory for this download alone, on the same volume as the files")
     parser.add_argument("--index", action="store_true", help="the URL, which may be a path, names a list of files")
     parser.add_argument("--format", default="", help="chooses the files on a hub, unless the URL names them")
-    parser.add_argument("--worker", help="the cache keeps one download for each worker; by default, for each URL")
+    parser.add_argument("--worker", help="the cache keeps the last download of each worker; by default, of each URL")
+    parser.add_argument("--revision", default="", help="identifies the worker's pod template")
+    parser.add_argument("--keep", default="", help="the revision that last worked, whose download stays in the cache")
+    parser.add_argument("--restore", action="store_true", help="prefer the revision's cached download to the source")
     parser.add_argument("--edition", default="", help="changes whenever the files at the URL are overwritten")
     parser.add_argument("--report", type=Path, help="the file for the termination message of a download from a hub")
     given = parser.parse_args(arguments)
     if not (parse_hub_url(given.url) or _URL.match(given.url) or (given.index and given.url.startswith("/"))):
         parser.error(f"expected {expected}, got {redact_url(given.url)!r}")
+    if given.restore and not given.revision:
+        parser.error("--restore needs --revision")
     given.worker = given.worker or given.url
     return given
 
 
-def _open_cache(shared: Path, state: Path, worker: str) -> Cache:
+def _open_cache(shared: Path, state: Path, worker: str, *, revision: str = "", keep: str = "") -> Cache:
     try:
-        return Cache(shared, worker)
+        return Cache(shared, worker, revision=revision, keep=keep)
     except OSError as error:
         _log(f"user {os.geteuid()} cannot write to the cache ({error.strerror}); downloading for this pod only")
-        return Cache(state / "cache", worker)
+        return Cache(state / "cache", worker, revision=revision, keep=keep)
 
 
 def _token() -> str:

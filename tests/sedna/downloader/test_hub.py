@@ -130,6 +130,15 @@ def test_an_earlier_download_is_used_while_the_hub_is_unreachable(hub: FakeHub, 
     assert node.start("first") == b"one", "after a reboot, a pod still has its own copy"
 
 
+def test_a_restored_download_reports_its_commit_although_the_branch_has_moved(hub: FakeHub, node: Node) -> None:
+    commit = hub.revisions["main"]
+    program.main([*node.arguments("old"), "--revision=A"])
+    hub.push(b"two")
+    program.main([*node.arguments("new"), "--revision=B", "--keep=A"])
+    program.main([*node.arguments("back"), "--revision=A", "--keep=A", "--restore"])
+    assert (node.weights("new"), node.weights("back"), node.report("back")) == (b"two", b"one", Report(commit))
+
+
 DAMAGE: dict[str, Callable[[Path], object]] = {
     "deleted": Path.unlink,
     "emptied": lambda file: file.write_bytes(b""),
