@@ -84,7 +84,7 @@ _JOB = {
 }
 _COLUMNS: Mapping[str, Mapping[str, str]] = {
     "Dataset": {"Node": ".spec.nodeName", "Samples": ".status.numberOfSamples", **_REFERENCE},
-    "Model": _REFERENCE,
+    "Model": {**_REFERENCE, "Sites": ".status.rollout.progress", "Rollout": ".status.rollout.phase"},
     "IncrementalLearningJob": _STAGE,
     "LifelongLearningJob": _STAGE,
 }

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 import msgspec
 
 from pysedna.controller import CustomResource
-from pysedna.sedna.api.common import API_VERSION, Base, Format, KeyValue, ReferenceCondition, Time, Url
+from pysedna.sedna.api.common import API_VERSION, Base, Count, Format, KeyValue, ReferenceCondition, Time, Url
 
 
 class ModelSpec(Base, frozen=True, kw_only=True):
@@ -17,12 +19,22 @@ class ModelSpec(Base, frozen=True, kw_only=True):
     credential_name: str | None = None
 
 
+class ModelRollout(Base, frozen=True, kw_only=True):
+    """How many of the workers that serve the model have its current version. `progress` is a text such as "3/8"."""
+
+    phase: Literal["Running", "Complete", "Halted"]
+    sites: Count
+    updated_sites: Count
+    progress: str
+
+
 class ModelStatus(Base, frozen=True, kw_only=True):
-    """The metrics that training and evaluation have reported, and whether jobs can use the model."""
+    """The metrics that training and evaluation have reported, whether jobs can use the model, and its rollout."""
 
     update_time: Time | None = None
     metrics: list[KeyValue] | None = None
     conditions: list[ReferenceCondition] | None = None
+    rollout: ModelRollout | None = None
 
 
 class Model(CustomResource):

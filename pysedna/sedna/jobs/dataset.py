@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 from informers import Object
-from pysedna.controller import Controller, Manager
+from pysedna.controller import Context, Controller, Manager, Result
 from pysedna.sedna.api.common import DATASET
 from pysedna.sedna.edge import EdgeSink, Key
 from pysedna.sedna.edge.claims import NOT_SENT, NullSink
@@ -19,7 +19,7 @@ from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile.conditions import READY, find
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
-from pysedna.sedna.jobs.reconcile.references import USABLE, Readiness, add_reference_controller
+from pysedna.sedna.jobs.reconcile.references import USABLE, Readiness, ReferenceReporter, status
 
 # How long to wait for a node to report the number of samples. A local controller reads the Dataset's file as soon as it
 # receives the Dataset, and then every 60 s.
@@ -45,8 +45,27 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
         delivered = sink.delivered_since(spec["nodeName"], Key.of(dataset))
         return _readiness(dataset, stored, 0.0 if delivered is None else manager.clock.now() - delivered)
 
-    return add_reference_controller(
-        manager, DATASET, lambda name: Input("spec.url", dataset=name), check, options=options
+    reporter = ReferenceReporter(manager, DATASET, options)
+
+    def reconcile(obj: dict[str, Any], context: Context) -> Result | None:
+        seen = Object.from_dict(obj)
+        problem = reporter.problem(seen, Input("spec.url", dataset=seen.name), context)
+
+        def judge(stored: Mapping[str, Any]) -> Readiness:
+            return check(seen, stored) if problem is None else Readiness(False, problem.reason, problem.message)
+
+        if not reporter.report(seen, problem, context, lambda stored, now: status(seen, stored, judge(stored), now)):
+            return None
+        requeue_after = judge(seen.get("status") or {}).requeue_after
+        return None if requeue_after is None else Result(requeue_after=requeue_after)
+
+    return manager.reconciler(
+        DATASET,
+        reconcile,
+        name=DATASET.kind.lower(),
+        report_status=False,
+        while_paused=reporter.while_paused,
+        watches=[reporter.secrets],
     )
 
 

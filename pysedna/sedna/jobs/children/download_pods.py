@@ -1,21 +1,24 @@
-"""Builds the *download pod*, which downloads the models and data of a worker, but does not run the worker.
+"""Builds the *download pod*, which brings a worker's images, models and data to a node, but does not run the worker.
 
-The module `reconcile.rollouts` decides when such a pod is needed. The download pod reaches the storage in the same way
-as the worker: with the worker's network, service account and labels. The download pod has none of the worker's ports,
-devices or volumes, so it can run while the old worker is still using them. The functions here do no I/O.
+The module `reconcile.preparation` decides when such a pod is needed. The download pod reaches the storage in the same
+way as the worker: with the worker's network, service account, labels and annotations. The download pod has none of the
+worker's ports, devices or disks, so it can run while the old worker is still using them. The functions here do no I/O.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from informers import Object
 from pysedna.sedna.api.common import GROUP
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.downloads import for_worker, with_small_resources
+from pysedna.sedna.jobs.children.downloads import Size, for_worker, with_resources_of, with_size
+from pysedna.sedna.jobs.children.exclusive import mappings_in
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.pod_state import PodState, pod_state
+from pysedna.sedna.jobs.children.pod_state import PodState, pod_problem, pod_state
+from pysedna.sedna.jobs.children.pods import annotations_for_pod
+from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.workload import Workload, cache_user
 
@@ -23,35 +26,35 @@ WORKER_TYPE = "model-download"
 _INHERITED = (
     *("hostNetwork", "hostAliases", "dnsPolicy", "dnsConfig"),
     *("serviceAccount", "serviceAccountName", "automountServiceAccountToken", "imagePullSecrets"),
-    *("securityContext", "hostUsers", "runtimeClassName", "os", "tolerations", "schedulerName"),
+    *("securityContext", "hostUsers", "runtimeClassName", "os", "tolerations", "schedulerName", "priorityClassName"),
 )
+# A kubelet starts no container of a pod while such a volume is missing, and two pods can mount the volume at once.
+_CHECKED_VOLUMES = {"hostPath", "configMap", "secret"}
+# A kubelet reports one of these reasons only for a container whose image is on the node.
+_CANNOT_RUN = ("CrashLoopBackOff", "CreateContainerError", "RunContainerError")
 
 
 def download_pod(
-    job: Job[Any], workload: Workload, storage: Storage, node: str, *, is_small: bool = False
+    job: Job[Any], workload: Workload, storage: Storage, node: str, *, size: Size = "full", run: object = 0
 ) -> dict[str, Any]:
-    """Return a pod that runs only the init containers with which a worker downloads its models and data.
+    """Return a pod that runs a worker's downloads, and then the command `true` in each of the worker's images.
 
     :param node: the node to run on. If it is empty, the pod is scheduled on any node on which the worker could run.
-    :param is_small: request less CPU and memory than the worker does. A LimitRange may reject such small requests.
+    :param size: how much CPU and memory the pod requests.
+    :param run: goes into the pod's name, so that a new pod can repeat the work of an earlier pod.
     """
-    spec, user = workload.template["spec"], cache_user(job, workload.worker)
-    downloads = [for_worker(each, spec, user) for each in storage.init_containers]
-    downloads = [*map(with_small_resources, downloads)] if is_small else downloads
-    mounted = {mount["name"] for download in downloads for mount in download["volumeMounts"]}
-    # The downloads are init containers, but a pod needs at least one regular container. So add a container that exits
-    # at once. Its exit code is ignored.
-    like = ("image", "imagePullPolicy", "securityContext", "resources")
-    last = {"name": "done", "command": ["true"], **{name: downloads[0][name] for name in like if name in downloads[0]}}
-    own_labels = {
-        **((workload.template.get("metadata") or {}).get("labels") or {}),
-        **labels.selector(job, WORKER_TYPE),
-    }
-    name = f"{workload.name}-download-{labels.spec_hash([workload.spec_hash, node])[:8]}"
+    spec, metadata = workload.template["spec"], workload.template.get("metadata") or {}
+    downloads = [with_size(for_worker(each, spec, cache_user(job, workload)), size) for each in storage.init_containers]
+    volumes = [*mappings_in(spec, "volumes"), *storage.volumes]
+    checked = [volume.get("name") for volume in volumes if volume.keys() & _CHECKED_VOLUMES]
+    pulls = [with_size(each, size) for each in _image_containers(spec, storage, checked)]
+    mounted = [mount["name"] for container in (*downloads, *pulls) for mount in container.get("volumeMounts", ())]
+    own_labels = {**(metadata.get("labels") or {}), **labels.selector(job, WORKER_TYPE)}
+    name = name_prefix(workload) + labels.spec_hash([workload.spec_hash, node, run])[:8]
     return {
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": labels.metadata(job, name, own_labels),
+        "metadata": labels.metadata(job, name, own_labels, annotations_for_pod(metadata)),
         "spec": {
             **{field: spec[field] for field in _INHERITED if field in spec},
             **({"nodeName": node} if node else node_constraints(spec)),
@@ -59,11 +62,37 @@ def download_pod(
             # The pod has the labels of the worker's template, so a Service may select it. Nothing ever satisfies this
             # readiness gate, so the pod never becomes ready and gets no requests.
             "readinessGates": [{"conditionType": f"{GROUP}/serves"}],
-            "initContainers": downloads,
-            "containers": [last],
-            "volumes": [volume for volume in storage.volumes if volume["name"] in mounted],
+            **({"initContainers": downloads} if downloads else {}),
+            "containers": pulls,
+            **({"volumes": [volume for volume in volumes if volume.get("name") in mounted]} if mounted else {}),
         },
     }
+
+
+def _image_containers(spec: Mapping[str, Any], storage: Storage, checked: list[Any]) -> Iterator[dict[str, Any]]:
+    """Yield a container that exits at once for each container and init container of a worker.
+
+    An image may lack the command `true`, so these are regular containers, whose failure holds up no other container.
+    They keep their names, because an annotation of the template may refer to a container.
+    """
+    for container in (*mappings_in(spec, "containers"), *mappings_in(spec, "initContainers")):
+        like = {
+            name: container[name]
+            for name in ("name", "image", "imagePullPolicy", "securityContext")
+            if name in container
+        }
+        names = [mount.get("name") for mount in (*mappings_in(container, "volumeMounts"), *storage.mounts)]
+        mounts = [
+            {"name": name, "mountPath": f"/sedna-check/{name}", "readOnly": True} for name in checked if name in names
+        ]
+        yield with_resources_of(
+            container, {**like, "command": ["true"], **({"volumeMounts": mounts} if mounts else {})}
+        )
+
+
+def name_prefix(workload: Workload) -> str:
+    """Return how the names of a worker's download pods begin."""
+    return f"{workload.name}-download-"
 
 
 def node_constraints(pod_spec: Mapping[str, Any]) -> dict[str, Any]:
@@ -77,13 +106,25 @@ def node_constraints(pod_spec: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def is_download_pod(pod: Object, kind: str) -> bool:
-    """Return whether a pod only downloads a worker's models and data. `kind` is the kind of the pod's job."""
+    """Return whether a pod only prepares the node for a worker. `kind` is the kind of the pod's job."""
     return labels.worker_of(pod.labels, kind)[0] == WORKER_TYPE
 
 
 def has_downloaded(pod: Object) -> bool:
-    """Return whether all downloads of a pod have succeeded."""
-    conditions = (pod.get("status") or {}).get("conditions") or ()
-    is_initialized = any((each.get("type"), each.get("status")) == ("Initialized", "True") for each in conditions)
-    state = pod_state(pod)
-    return state in (PodState.RUNNING, PodState.SUCCEEDED) or (state is PodState.WAITING and is_initialized)
+    """Return whether all downloads of a download pod have succeeded, and all its images are on the node."""
+    state, statuses = pod_state(pod), (pod.get("status") or {}).get("containerStatuses") or ()
+    has_images = bool(statuses) and all(map(_has_image, statuses))  # regular containers start after the downloads
+    return state in (PodState.RUNNING, PodState.SUCCEEDED) or (state is PodState.WAITING and has_images)
+
+
+def download_pod_problem(pod: Object) -> Problem | None:
+    """Return what keeps a download pod from finishing. A container that cannot run `true` is no problem."""
+    body = pod.to_dict()
+    status = body.get("status") or {}
+    lacking = [each for each in status.get("containerStatuses") or () if not _has_image(each)]
+    return pod_problem(Object.from_dict({**body, "status": {**status, "containerStatuses": lacking}}))
+
+
+def _has_image(status: Mapping[str, Any]) -> bool:
+    state = status.get("state") or {}
+    return "running" in state or "terminated" in state or (state.get("waiting") or {}).get("reason") in _CANNOT_RUN

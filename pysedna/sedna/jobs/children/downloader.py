@@ -82,10 +82,14 @@ class CacheUser:
     :param name: identifies the worker, and is the same for all its pods. For each such name, the cache keeps the files
         that were downloaded last.
     :param edition: see `Worker.edition`.
+    :param revision: the spec hash of the worker's template, if the worker can go back to an earlier template.
+    :param keep: the spec hash of the template that last worked. The cache also keeps the files of that template.
     """
 
     name: str = ""
     edition: str = ""
+    revision: str = ""
+    keep: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,8 +172,24 @@ def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, An
         if isinstance(source, Mapping)
     ]
     args = [*download["args"], f"--worker={user.name}/{download['name']}"]
-    args += [literal(f"--edition={user.edition}")] if user.edition else []
+    options = {"edition": user.edition, "revision": user.revision, "keep": user.keep}
+    args += [literal(f"--{name}={value}") for name, value in options.items() if value]
     return {**download, "args": args, **({"env": env} if env else {}), **({"envFrom": env_from} if env_from else {})}
+
+
+def restoring(template: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return a pod template whose downloads prefer the files that the node has kept for this very template.
+
+    The files behind the template's URL may have been overwritten with the model that has just failed.
+    """
+
+    def restore(container: Mapping[str, Any]) -> Mapping[str, Any]:
+        args = container.get("args") or ()
+        can_restore = runs_downloader(container) and any(arg.startswith("--revision=") for arg in args)
+        return {**container, "args": [*args, "--restore"]} if can_restore and "--restore" not in args else container
+
+    containers = [*map(restore, template["spec"].get("initContainers") or ())]
+    return {**template, "spec": {**template["spec"], "initContainers": containers}} if containers else template
 
 
 def downloaded_commits(pod: Object) -> dict[str, Report]:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Literal
 
 from informers import Object
 from informers.objects import exact_quantity
@@ -25,6 +25,9 @@ _INITIALIZER = "storage-initializer"
 _NOBODY = 65532  # the user ID that our other images run as
 _INHERITED = ("runAsUser", "runAsGroup", "runAsNonRoot", "seccompProfile", "appArmorProfile", "seLinuxOptions")
 _SMALL = {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
+
+Size = Literal["zero", "small", "full"]
+"""What a download pod requests: nothing, at most 100m CPU and 128Mi of memory, or as much as the worker."""
 
 
 def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], user: CacheUser) -> dict[str, Any]:
@@ -43,29 +46,38 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], user: Cach
         # The pod requires a non-root user but names no user ID, so the kubelet checks the default user of each image.
         # The default user of the download image is root. Set a non-root user ID, so that the container can start.
         context["runAsUser"] = _NOBODY
+    download = with_settings(download, pod_spec["containers"], user)
+    context |= download.get("securityContext", {})
+    return with_resources_of(main, {**download, "securityContext": context})
+
+
+def with_resources_of(main: Mapping[str, Any], container: Mapping[str, Any]) -> dict[str, Any]:
+    """Return `container` with the CPU and memory requests and limits of the container `main`."""
     resources = {
         part: amounts
         for part in _SMALL
         if (amounts := {name: value for name, value in _field(main, "resources", part).items() if name in _SMALL[part]})
     }
-    download = with_settings(download, pod_spec["containers"], user)
-    context |= download.get("securityContext", {})
-    return {**download, "securityContext": context, **({"resources": resources} if resources else {})}
+    return {**container, **({"resources": resources} if resources else {})}
 
 
-def with_small_resources(download: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a download container from `for_worker` with smaller CPU and memory requests and limits.
+def with_size(container: Mapping[str, Any], size: Size) -> dict[str, Any]:
+    """Return a container from `with_resources_of` with smaller CPU and memory requests and limits.
 
-    With the smaller requests, a download pod fits on the node while the old worker is still running there.
+    A pod that requests nothing fits on a node even if the old worker has requested all of the node. The requests are
+    set to 0 and not left out, because Kubernetes would otherwise fill in the limits, or the default of a LimitRange.
     """
-    limits = _field(download, "resources", "limits")
-    given = {"requests": {**limits, **_field(download, "resources", "requests")}, "limits": limits}
+    if size == "full":
+        return dict(container)
+    limits = _field(container, "resources", "limits")
+    given = {"requests": {**limits, **_field(container, "resources", "requests")}, "limits": limits}
     resources = {
         part: {name: min(amounts, _SMALL[part], key=lambda each: _amount(each, name))[name] for name in amounts}
         for part, amounts in given.items()
         if amounts
     }
-    return {**download, **({"resources": resources} if resources else {})}
+    resources |= {"requests": dict.fromkeys(_SMALL["requests"], "0")} if size == "zero" else {}
+    return {**container, **({"resources": resources} if resources else {})}
 
 
 def download_problem(pod: Object) -> Problem | None:

@@ -158,6 +158,11 @@ def models_hash(spec_hash: str) -> str:
     return spec_hash.partition("-")[2]
 
 
+def template_part(spec_hash: str) -> str:
+    """Return the part of a worker's spec hash that depends only on the job's spec."""
+    return spec_hash.partition("-")[0]
+
+
 def _canonical(value: Any) -> Any:
     if isinstance(value, Mapping):
         return {str(key): _canonical(part) for key, part in value.items() if part is not None}

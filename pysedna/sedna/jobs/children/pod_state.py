@@ -81,6 +81,18 @@ def is_admitted(pod: Object) -> bool:
     return is_active(pod) and bool((pod.get("status") or {}).get("startTime") or pod_state(pod) is PodState.RUNNING)
 
 
+def is_ready(pod: Object) -> bool:
+    """Return whether a pod is active, and its condition Ready is True."""
+    conditions = (pod.get("status") or {}).get("conditions") or ()
+    return is_active(pod) and any((each.get("type"), each.get("status")) == ("Ready", "True") for each in conditions)
+
+
+def is_unaccepted(pod: Object) -> bool:
+    """Return whether a pod has a node, but the kubelet of that node has not reported on the pod yet."""
+    status = pod.get("status") or {}
+    return bool(node_name(pod)) and status.get("phase", "Pending") == "Pending" and not status.get("startTime")
+
+
 def is_cut_off(pod: Object) -> bool:
     """Return whether a pod was ready when its node became unreachable.
 

@@ -68,13 +68,17 @@ def pod_template(
 def bare_pod(job: Job[Any], name: str, template: Mapping[str, Any]) -> dict[str, Any]:
     """Return the manifest of a pod of this job. `template` is a result of `pod_template`."""
     metadata = template["metadata"]
-    annotations = {name: value for name, value in metadata.get("annotations", {}).items() if name not in _KEEP}
     return {
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": {**metadata, **labels.metadata(job, name, metadata["labels"], annotations)},
+        "metadata": {**metadata, **labels.metadata(job, name, metadata["labels"], annotations_for_pod(metadata))},
         "spec": template["spec"],
     }
+
+
+def annotations_for_pod(metadata: Mapping[str, Any]) -> dict[str, str]:
+    """Return the annotations that a pod which the manager creates gets from the metadata of its template."""
+    return {name: value for name, value in (metadata.get("annotations") or {}).items() if name not in _KEEP}
 
 
 def _container(container: Mapping[str, Any], environment: Sequence[Variable], storage: Storage) -> dict[str, Any]:

@@ -43,6 +43,7 @@ WAITING_FOR_WAVE = "WaitingForWave"
 ROLLOUT_HALTED = "RolloutHalted"
 ROLLED_BACK = "RolledBack"
 ROLLBACK_FAILED = "RollbackFailed"
+NORMAL = (DOWNLOADING, WAITING_FOR_WAVE)  # the reasons for a wait that needs nobody's attention
 
 
 @dataclass(frozen=True, slots=True)

@@ -79,6 +79,16 @@ class Worker:
     edition: str = ""
     autoscaling: HorizontalPodAutoscaling | None = None
 
+    @property
+    def serves(self) -> bool:
+        """Whether the worker keeps running and is replaced on its own, even if it has no Deployment."""
+        return self.independent and not self.must_succeed
+
+    @property
+    def model(self) -> str:
+        """The name of the worker's first Model, or "". The worker takes part in the rollouts of this Model."""
+        return next((input_.model for input_ in self.inputs if input_.model), "")
+
 
 def inputs_of(workers: Iterable[Worker]) -> list[Input]:
     """Return the inputs of all these workers."""

@@ -24,7 +24,7 @@ from pysedna.sedna.jobs.children.job import Job, limits_of
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.pods import bare_pod, pod_template, with_defaults
 from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
-from pysedna.sedna.jobs.children.references import ResolvedReferences, storage_of
+from pysedna.sedna.jobs.children.references import ResolvedReferences, Version, storage_of
 from pysedna.sedna.jobs.children.services import service
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.worker import Worker
@@ -40,6 +40,10 @@ class Workload:
     `template` is the worker's template with defaults filled in. `spec_hash` is a hash of the parts of the job's spec
     that determine the worker. A live pod or Deployment is out of date if it is labeled with a different hash. `node` is
     the only node on which the worker can run, or an empty string if the worker is not pinned to one node.
+
+    A rollout sets the other fields. `version` takes the place of the current version of the worker's Model. `keep` is
+    the spec hash of the template whose downloads must stay on the node. `saved` is a complete pod template from an
+    earlier spec, which is used as it is.
     """
 
     kind: GroupVersionKind
@@ -48,11 +52,20 @@ class Workload:
     spec_hash: str
     worker: Worker
     node: str = ""
+    version: Version | None = None
+    keep: str | None = None
+    saved: Mapping[str, Any] | None = None
 
     @property
     def slot(self) -> labels.Slot:
         """The type and the index of the worker."""
         return self.worker.type, str(self.worker.index or 0)
+
+    def storage(self, found: ResolvedReferences) -> Storage | Problem:
+        """Return how the worker's pods get their inputs. A saved template already includes all of that."""
+        if self.saved is not None:
+            return Storage()
+        return storage_of(self.worker.inputs, found.with_version(self.worker.model, self.version))
 
     def is_recreated(self, job: Job[Any]) -> bool:
         """Return whether the old pod of a Deployment must stop before a new pod starts."""
@@ -165,7 +178,7 @@ def manifests(
         if worker.autoscaling is not None:
             scaler = autoscaler(job, worker.type, workload.name, worker.autoscaling)
             children[AUTOSCALER][scaler["metadata"]["name"]] = scaler
-        storage = storage_of(worker.inputs, found)
+        storage = workload.storage(found)
         if isinstance(storage, Problem):
             problems[workload.name] = storage
             continue
@@ -173,9 +186,16 @@ def manifests(
     return children, problems
 
 
-def cache_user(job: Job[Any], worker: Worker) -> CacheUser:
+def template_of(job: Job[Any], workload: Workload, found: ResolvedReferences) -> Mapping[str, Any] | None:
+    """Return the complete template of a worker's pods, or None if one of the worker's inputs is unusable."""
+    storage = workload.storage(found)
+    return None if isinstance(storage, Problem) else _template(job, workload, storage)
+
+
+def cache_user(job: Job[Any], workload: Workload) -> CacheUser:
     """Return how a worker uses the node's cache. The name stays the same when the job is edited."""
-    return CacheUser(f"{job.kind}/{job.name}/{worker.type}", worker.edition)
+    worker, revision = workload.worker, "" if workload.keep is None else workload.spec_hash
+    return CacheUser(f"{job.kind}/{job.name}/{worker.type}", worker.edition, revision, workload.keep or "")
 
 
 def _own_labels(job: Job[Any], workload: Workload) -> dict[str, str]:
@@ -187,15 +207,18 @@ def _own_labels(job: Job[Any], workload: Workload) -> dict[str, str]:
     }
 
 
-def _manifest(job: Job[Any], workload: Workload, storage: Storage) -> dict[str, Any]:
-    worker, own_labels = workload.worker, _own_labels(job, workload)
-    template = pod_template(
+def _template(job: Job[Any], workload: Workload, storage: Storage) -> Mapping[str, Any]:
+    return workload.saved or pod_template(
         workload.template,
-        own_labels=own_labels,
-        environment=variables(worker.environment),
+        own_labels=_own_labels(job, workload),
+        environment=variables(workload.worker.environment),
         storage=storage,
-        cache_user=cache_user(job, worker),
+        cache_user=cache_user(job, workload),
     )
+
+
+def _manifest(job: Job[Any], workload: Workload, storage: Storage) -> dict[str, Any]:
+    worker, template = workload.worker, _template(job, workload, storage)
     if workload.kind == POD:
         return bare_pod(job, workload.name, template)
     recreate = workload.is_recreated(job)

@@ -34,7 +34,7 @@ from pysedna.sedna.jobs.children.pod_state import (
     pod_state,
     restarts,
 )
-from pysedna.sedna.jobs.children.problems import AWAY_FROM_DATASET, Problem, combine
+from pysedna.sedna.jobs.children.problems import AWAY_FROM_DATASET, NORMAL, Problem, combine
 from pysedna.sedna.jobs.children.references import ResolvedReferences, check_exist
 from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import Workload
@@ -60,6 +60,8 @@ These reasons have the lowest priority. If the job also has another problem, the
 
 class LearnsInRounds(Lifecycle):
     """Runs one pod for inference, and one pod for the current stage. Each pod is replaced independently."""
+
+    has_sites = True
 
     def plan(self, snapshot: JobSnapshot) -> Plan:
         """Plan to create the workers that should run now, and to remove the workers whose stage is over.
@@ -105,6 +107,8 @@ class LearnsInRounds(Lifecycle):
             conditions = step(_mark_replaced_model(job, found, inputs), inputs, now)
         elif inputs.basis:
             conditions, events = history.convert(snapshot, inputs, _current_pod(snapshot))
+        # An inference worker that has gone back, or that waits for its new model, must not hold up the next training.
+        problem = problem or combine(snapshot.replacements.problems.values())
         blocker = problem or _worker_problem(snapshot)
         if blocker is not None or conditions[-1].get("reason") != NOT_SENT:
             conditions = with_problem(conditions, blocker or _wait_reason(snapshot, conditions))
@@ -115,7 +119,7 @@ class LearnsInRounds(Lifecycle):
         }
         last, before = conditions[-1], job.conditions[-1] if job.conditions else {}
         detail = (last.get("reason", ""), last.get("message", ""))
-        has_problem = problem is not None or last.get("type") == stages.FAILED
+        has_problem = (problem is not None and problem.reason not in NORMAL) or last.get("type") == stages.FAILED
         is_new = has_problem and detail != (before.get("reason", ""), before.get("message", ""))
         events += [StatusEvent("Warning", *detail)] if is_new else []
         return StatusChange(fields, conditions, [*events, *_overwrite_warning(job, found)])

@@ -16,7 +16,7 @@ from informers import Object
 from informers.redaction import redact
 from pysedna import controller
 from pysedna.controller import Context, EventRecorder
-from pysedna.sedna.jobs.children.problems import DOWNLOADING, Problem
+from pysedna.sedna.jobs.children.problems import NORMAL, Problem
 
 READY = "Ready"
 PENDING = "Pending"
@@ -147,7 +147,7 @@ def report(conditions: Sequence[Condition], type: str, problem: Problem | None, 
     old = find(conditions, type) or {}
     known = (old.get("status"), old.get("reason"), old.get("message")) == ("True", reason, message)
     changed = set_condition(conditions, type, True, now=now, reason=reason, message=message)
-    return changed, [] if known else [StatusEvent("Normal" if reason == DOWNLOADING else "Warning", reason, message)]
+    return changed, [] if known else [StatusEvent("Normal" if reason in NORMAL else "Warning", reason, message)]
 
 
 def status_message(message: str) -> str:

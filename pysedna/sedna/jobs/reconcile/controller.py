@@ -5,13 +5,13 @@ object decides which children (such as pods, Deployments and Services) are desir
 updates and deletes the children to match.
 
 Between reconciles, this module remembers only what it needs to measure delays: when the reconciler first saw that a pod
-had ended or was terminating, the recent evictions, and the failure of a write that `apply_children` does not make.
+had ended, was terminating or was waiting for its kubelet, the recent evictions, and the writes that have failed.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -43,20 +43,32 @@ from pysedna.sedna.jobs.children.checks import check_access
 from pysedna.sedna.jobs.children.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.downloader import Downloader
 from pysedna.sedna.jobs.children.job import Job, read_job
-from pysedna.sedna.jobs.children.pod_state import may_run
+from pysedna.sedna.jobs.children.pod_state import is_unaccepted, may_run
 from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.references import resolve
-from pysedna.sedna.jobs.children.worker import Worker, inputs_of
+from pysedna.sedna.jobs.children.worker import Input, Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import check, child_names, workloads_of
-from pysedna.sedna.jobs.reconcile import batching, desired_children, holds, lost_pods, pod_upkeep, rollouts
+from pysedna.sedna.jobs.reconcile import (
+    batching,
+    desired_children,
+    holds,
+    lost_pods,
+    pod_upkeep,
+    preparation,
+    record_store,
+    rollouts,
+)
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, problem_fields, update_status
 from pysedna.sedna.jobs.reconcile.evictions import Evictions
 from pysedna.sedna.jobs.reconcile.inputs import with_inputs
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.lifecycle import Plan
-from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, edge_nodes, is_for
+from pysedna.sedna.jobs.reconcile.models import add_model_controller
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, SiteRecord, edge_nodes, is_for
+from pysedna.sedna.jobs.reconcile.record_store import RecordStore
 from pysedna.sedna.jobs.reconcile.takeover import outdated_pods, take_over
 from pysedna.sedna.jobs.reconcile.watches import ByJob, watches_of
+from pysedna.sedna.jobs.rollouts.records import REVISION, Rollout, read_rollout, read_site
 from workqueue import ItemExponentialFailureRateLimiter
 
 S = TypeVar("S", bound=Base)
@@ -104,13 +116,18 @@ def add_job_controller(
         report_status=False,
         forget=jobs.forget,
         while_paused=jobs.while_paused,
-        watches=watches_of(kind, options, owns),
+        watches=[
+            *watches_of(kind, options, owns),
+            *(jobs.records.watches_of_job(kind.resource) if jobs.records else ()),
+        ],
         workers=options.workers,
         rate_limiter=ItemExponentialFailureRateLimiter(0.005, _RETRY_SECONDS, clock=manager.clock),
         event_delay=jobs.event_delay,
     )
     if issubclass(kind.spec, JobWorker):
         manager.permit(kind.resource, "delete")  # to delete a job after its ttlSecondsAfterFinished
+    if kind.lifecycle.has_sites:
+        add_model_controller(manager, options)
     _finders[controller] = jobs.by_job
     return controller
 
@@ -148,14 +165,19 @@ class JobReconciler(Generic[S]):
 
     def __init__(self, manager: Manager, kind: JobKind[S], options: JobOptions, sink: EdgeSink) -> None:
         self.by_job = ByJob(manager, kind)
+        self.records = RecordStore(manager) if kind.lifecycle.has_sites else None
         self._kind, self._lifecycle, self._options, self._sink = kind, kind.lifecycle, options, sink
         self._recorder = manager.recorder(f"{kind.name.lower()}-controller")
         self._ended: dict[ObjectKey, dict[str, float]] = {}
         self._terminating: dict[ObjectKey, dict[str, float]] = {}
+        self._unaccepted: dict[ObjectKey, dict[str, float]] = {}
+        self._rejections: dict[ObjectKey, dict[str, Problem]] = {}
         self._evictions: dict[ObjectKey, Evictions] = {}
         self._failed: dict[ObjectKey, _Failure] = {}
         self._backoff = ItemExponentialFailureRateLimiter[ObjectKey](1.0, _RETRY_SECONDS, clock=manager.clock)
         self._clock = manager.clock
+        # The times in the records of rollouts must mean the same to the next manager, and must not jump in this one.
+        self._epoch = time.time() - manager.clock.now()
 
     def reconcile(self, obj: dict[str, Any], context: Context) -> Result | None:
         """Bring one job closer to what its spec asks for."""
@@ -163,12 +185,12 @@ class JobReconciler(Generic[S]):
         job = read_job(seen, self._kind.spec)
         if isinstance(job, Problem):
             self._report_invalid(seen, job, now, context)
+            self._pause_sites(seen, context)
             return None
         stored = self._snapshot(job, now, context)
         snapshot = lost_pods.set_aside(take_over(stored))
+        snapshot, unsaved = self._roll_out(snapshot, context)
         self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(snapshot)})
-        dry_run = partial(_dry_run, context)
-        snapshot = rollouts.with_rollout(rollouts.with_admitted_cache(snapshot, dry_run), dry_run)
 
         plan = self._lifecycle.plan(snapshot)
         by_kind = desired_children.children(plan.children, (snapshot if plan.adopt else stored).observed, job)
@@ -177,10 +199,12 @@ class JobReconciler(Generic[S]):
         new = desired_children.new(by_kind, stored.observed)
         if new or plan.is_expired or plan.model_status or desired_children.changes(by_kind, stored.observed, job):
             self._confirm(stored, context, starts_workers=any(kind in (POD, DEPLOYMENT) for kind, _ in new))
-        desired = [child for each in (*by_kind.values(), snapshot.rollout.download_pods) for child in each.values()]
+        downloads = snapshot.replacements.download_pods
+        desired = [child for each in (*by_kind.values(), downloads) for child in each.values()]
         children = context.apply_children(desired, check=False)
+        self._rejections[seen.key] = _rejections(children)
         earlier = self._failed.get(seen.key)
-        failure = self._send(seen.key, self._other_writes(snapshot, plan, context))
+        failure = self._send(seen.key, [*unsaved, *self._other_writes(snapshot, plan, context)])
 
         absent = [(kind, name) for kind, name in new if children.get(kind, name) is None]
         self._report_created(seen, [child for child in new if child not in absent])
@@ -191,7 +215,7 @@ class JobReconciler(Generic[S]):
         if failure is not None and failure is not earlier:
             raise failure.write.error.with_traceback(None)  # raise the error, so that it is logged and counted
         retry = max(0.0, failure.due - self._clock.now()) if failure else None
-        timers = [plan.requeue_after, snapshot.rollout.requeue_after, retry]
+        timers = [plan.requeue_after, snapshot.replacements.requeue_after, retry]
         timers += [snapshot.observed.evictions.requeue_after(), lost_pods.requeue_after(snapshot)]
         waits = [wait for wait in timers if wait is not None]
         return Result(requeue_after=min(waits)) if waits else None
@@ -204,15 +228,19 @@ class JobReconciler(Generic[S]):
         # we keep sending the job to its nodes. But an edit made during the pause must not reach the nodes, so the job
         # is sent only if its current generation has already been reconciled.
         if isinstance(job, Job) and job.status.get("observedGeneration") == job.generation:
-            nodes = edge_nodes(lost_pods.set_aside(take_over(self._snapshot(job, now, context))))
+            snapshot = lost_pods.set_aside(take_over(self._snapshot(job, now, context)))
+            nodes = edge_nodes(rollouts.as_recorded(snapshot) if self.records else snapshot)
             self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in nodes})
         pause = self._lifecycle.pause
         update_status(context, self._recorder, seen, lambda stored: pause(stored.get("conditions") or (), now))
+        self._pause_sites(seen, context)
 
     def forget(self, key: ObjectKey) -> None:
         """Drop the state kept for a deleted job, and withdraw the job from the edge nodes."""
         self._ended.pop(key, None)
         self._terminating.pop(key, None)
+        self._unaccepted.pop(key, None)
+        self._rejections.pop(key, None)
         self._evictions.pop(key, None)
         self._failed.pop(key, None)
         self._backoff.forget(key)
@@ -227,14 +255,17 @@ class JobReconciler(Generic[S]):
     def _snapshot(self, job: Job[S], now: str, context: Context) -> JobSnapshot:
         options, workers = self._options, self._kind.workers(job, self._options)
         workloads = workloads_of(job, workers, self._lifecycle.workload_kind)
+        observed = self._observe(job, workers, now, context)
         found = resolve(
-            inputs_of(workers),
+            [*inputs_of(workers), *_earlier_secrets(observed)],
             lambda kind, name: context.lister(kind).get(ObjectKey(job.namespace, name)),
             options.host_paths,
         )
         cached_for = job.namespace if options.host_paths.allowed else None
         found = replace(found, downloader=Downloader(options.downloader_image, cached_for))
-        snapshot = with_inputs(JobSnapshot(job, workloads, found, self._observe(job, workers, now, context), now))
+        snapshot = with_inputs(
+            JobSnapshot(job, workloads, found, observed, now, workload_kind=self._lifecycle.workload_kind)
+        )
         forbidden = check_access(job, workers, options.host_paths, options.reserved_accounts)
         return replace(snapshot, problem=forbidden or self._kind.check(job) or check(job, snapshot.workloads))
 
@@ -268,15 +299,69 @@ class JobReconciler(Generic[S]):
             earlier=[pod for pod in of_workers if not is_for(pod, job) and may_run(pod)],
             known=frozenset(pod.uid for pod in pods),
             ended=self._ended[key],
-            terminating=self._time_terminations(key, of_workers),
+            terminating=self._time(self._terminating, key, (pod for pod in of_workers if pod.deletion_timestamp)),
             evictions=self._count_evictions(job, own),
+            unaccepted=self._time(self._unaccepted, key, filter(is_unaccepted, pods) if self.records else ()),
+            rejections=self._rejections.get(key, {}),
+            records=self.records.of_job(job.object, context) if self.records else {},
+            rollouts=self._rollouts(job.namespace, (worker.model for worker in workers), context),
         )
 
-    def _time_terminations(self, job: ObjectKey, pods: Sequence[Object]) -> dict[str, float]:
-        """Return the seconds for which each of the terminating pods has been seen terminating, by UID."""
-        known, now = self._terminating.get(job, {}), self._clock.now()
-        self._terminating[job] = {pod.uid: known.get(pod.uid, now) for pod in pods if pod.deletion_timestamp}
-        return {uid: now - since for uid, since in self._terminating[job].items()}
+    def _time(
+        self, seen: dict[ObjectKey, dict[str, float]], job: ObjectKey, pods: Iterable[Object]
+    ) -> dict[str, float]:
+        """Return the seconds for which each of the pods has been in some state, by UID.
+
+        :param seen: remembers since when each pod of each job has been in that state.
+        """
+        known, now = seen.get(job, {}), self._clock.now()
+        seen[job] = {pod.uid: known.get(pod.uid, now) for pod in pods}
+        return {uid: now - since for uid, since in seen[job].items()}
+
+    def _rollouts(self, namespace: str, models: Iterable[str], context: Context) -> dict[str, Rollout]:
+        """Return the rollout of each of these Models that has one, by the name of the Model."""
+        found = {
+            name: read_rollout(self.records.of_model(model, context))
+            for name in models
+            if name and self.records and (model := context.lister(MODEL).get(ObjectKey(namespace, name))) is not None
+        }
+        return {name: rollout for name, rollout in found.items() if rollout is not None}
+
+    def _roll_out(self, snapshot: JobSnapshot, context: Context) -> tuple[JobSnapshot, list[_Write]]:
+        """Choose the template that each serving worker should have now, and store the records that say so.
+
+        If a record cannot be stored, the workers stay as the stored records say. The second result then has the failed
+        write, so that the failure is reported and retried.
+        """
+        job, dry_run = snapshot.job.object, partial(_dry_run, context)
+        if snapshot.problem is not None:
+            self._pause_sites(job, context)
+            return snapshot, []
+        snapshot, unchecked = preparation.with_admitted_cache(snapshot, dry_run)
+        chosen, unsaved = snapshot, []
+        if self.records is not None:
+            now = self._epoch + self._clock.now()
+            chosen = rollouts.with_rollout(snapshot, dry_run, unchecked.problem, now)
+        for record in chosen.replacements.records:
+            try:
+                _save(context, job, record)
+            except InformersError as error:
+                key = ObjectKey(job.namespace, record.name)
+                chosen, unsaved = (
+                    rollouts.as_recorded(snapshot),
+                    [_Write("update", REVISION.kind, key, partial(_fail, error))],
+                )
+                break
+        waits = [chosen.replacements.requeue_after, unchecked.retry_after]
+        wait = min((wait for wait in waits if wait is not None), default=None)
+        return replace(chosen, replacements=replace(chosen.replacements, requeue_after=wait)), unsaved
+
+    def _pause_sites(self, job: Object, context: Context) -> None:
+        """Record that the workers of a paused or invalid job cannot be replaced, so that no rollout waits for them."""
+        records = self.records.of_job(job, context) if self.records else {}
+        models = (site.model for site in map(read_site, records.values()) if site is not None)
+        for record in rollouts.paused_records(records, self._rollouts(job.namespace, models, context)):
+            _save(context, job, record)
 
     def _count_evictions(self, job: Job[S], pods: Sequence[Object]) -> Evictions:
         """Update the job's evictions, and record an event for each new eviction, because the evicted pod is deleted."""
@@ -316,6 +401,9 @@ class JobReconciler(Generic[S]):
         if plan.is_expired:
             key = job.object.key
             return [_Write("delete", job.kind, key, partial(resource(self._kind.resource).delete, key, uid=job.uid))]
+        for record in _obsolete_records(snapshot):
+            delete = partial(resource(REVISION).delete, record.key, uid=record.uid)
+            writes.append(_Write("delete", REVISION.kind, record.key, delete))
         for live, operations in holds.patches(snapshot):
             if plan.children.get(DEPLOYMENT, {}).get(live.name, live) is live:  # otherwise the plan includes the hold
                 hold = partial(_patch_if_unchanged, context, live, operations)
@@ -380,6 +468,35 @@ class JobReconciler(Generic[S]):
             self._recorder.event(
                 seen, "Normal", "SuccessfulCreate", f"Created {', '.join(names[:_NAMES_PER_EVENT])}{more}"
             )
+
+
+def _earlier_secrets(observed: Observed) -> list[Input]:
+    """Return an Input for the Secret of each earlier version of a Model that a worker may still get."""
+    sites = filter(None, map(read_site, observed.records.values()))
+    versions = [*(site.version for site in sites), *(rollout.previous for rollout in observed.rollouts.values())]
+    return [Input("", secret=version.credential_name) for version in versions if version and version.credential_name]
+
+
+def _obsolete_records(snapshot: JobSnapshot) -> list[Object]:
+    """Return the records of workers that a valid spec no longer has."""
+    needed = {record.name for record in snapshot.replacements.records}
+    return [each for name, each in snapshot.observed.records.items() if name not in needed and snapshot.problem is None]
+
+
+def _rejections(children: Children) -> dict[str, Problem]:
+    found = {write.key.name: problems.of_failed_write(write) for write in children.failed_writes}
+    return {name: problem for name, problem in found.items() if problem and problem.reason == problems.REJECTED}
+
+
+def _save(context: Context, job: Object, record: SiteRecord) -> None:
+    """Store the record of a site. Raise Cancelled if the reconcile is about to act on a stale record."""
+    is_written = record.annotations and record_store.save(context, job, record.name, record.stored, record.annotations)
+    if not is_written and record.is_acted_on and record.stored is not None:
+        record_store.confirm(context, record.stored)
+
+
+def _fail(error: Exception) -> None:
+    raise error
 
 
 def _patch_if_unchanged(context: Context, deployment: Object, operations: Sequence[Mapping[str, Any]]) -> None:

@@ -65,6 +65,13 @@ def away_from_dataset(snapshot: JobSnapshot) -> Problem | None:
     )
 
 
+def with_version(workload: Workload, version: Version | None, snapshot: JobSnapshot) -> Workload:
+    """Return a workload from `with_inputs` as it would be if the worker's first Model had another version."""
+    found = snapshot.references.with_version(workload.worker.model, version)
+    base = replace(workload, spec_hash=labels.template_part(workload.spec_hash), version=version)
+    return _follow_models(base, replace(snapshot, references=found))
+
+
 def downloaded_models(pods: Iterable[Object], kind: str) -> list[dict[str, Any]] | None:
     """Return the value of `status.models` for a job's pods, or None if no pod has downloaded a model from a hub."""
     found = {
@@ -266,7 +273,7 @@ def _dataset_nodes(workload: Workload, found: ResolvedReferences) -> dict[str, s
 
 def _follow_models(workload: Workload, snapshot: JobSnapshot) -> Workload:
     worker, kind, observed = workload.worker, snapshot.job.kind, snapshot.observed
-    serves = workload.kind == DEPLOYMENT or (worker.independent and not worker.must_succeed)
+    serves = workload.kind == DEPLOYMENT or worker.serves
     models = [snapshot.references.models.get(input_.model) for input_ in worker.inputs if input_.model]
     if not serves or not models:
         return workload

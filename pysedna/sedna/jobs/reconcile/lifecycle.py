@@ -60,9 +60,14 @@ class Plan:
 
 
 class Lifecycle(ABC):
-    """How the workers of a job run. `workload_kind` is the kind of object that runs a worker."""
+    """How the workers of a job run.
+
+    `workload_kind` is the kind of object that runs a worker. `has_sites` says whether a job has workers that serve
+    requests, and that are therefore replaced by the rules of the package `rollouts`.
+    """
 
     workload_kind: GroupVersionKind = POD
+    has_sites: bool = False
 
     @abstractmethod
     def plan(self, snapshot: JobSnapshot) -> Plan:
@@ -178,17 +183,19 @@ class KeepsRunning(Lifecycle):
     """Runs one Deployment per worker. Each worker is created and replaced independently of the other workers."""
 
     workload_kind: GroupVersionKind = DEPLOYMENT
+    has_sites: bool = True
 
     def plan(self, snapshot: JobSnapshot) -> Plan:
         job, workloads, observed = snapshot.job, snapshot.workloads, snapshot.observed
         if snapshot.problem is not None:
             return Plan(problem=snapshot.problem)
-        manifests, problems = snapshot.manifests(workloads)
+        manifests, unbuilt = snapshot.manifests(workloads)
+        missing = [workload.name for workload in workloads if not _is_current(workload, observed, job)]
+        problems = {name: unbuilt[name] for name in missing if name in unbuilt} | dict(snapshot.replacements.problems)
         waiting = [
             Problem(problem.reason, f"{workload.worker.type} worker: {problem.message}")
             for workload in workloads
             if (problem := problems.get(workload.name)) is not None
-            if workload.name in snapshot.rollout.held or not _is_current(workload, observed, job)
         ]
         planned = manifests[DEPLOYMENT]
         old = [pod for each in workloads if each.name in planned for pod in old_pods(each, observed, job)]

@@ -20,6 +20,7 @@ from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import Children, Workload, manifests
 from pysedna.sedna.jobs.reconcile.evictions import Evictions
+from pysedna.sedna.jobs.rollouts.records import Rollout
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +30,7 @@ class Observed:
     - `owned`: the job's children by kind and name. Kinds that the cluster does not serve are left out.
     - `taken`: objects that do not belong to the job, but have names that the job's children need.
     - `pods`: the pods that were created for the job, including pods that have lost their owner reference.
-    - `download_pods`: the pods that only download the new model of a worker (see `rollouts`), by name. These pods are
+    - `download_pods`: the pods that only prepare a node for a new worker (see `preparation`), by name. These pods are
       in neither `owned` nor `pods`.
     - `earlier`: pods that may still be running for an earlier job of the same name.
     - `lost`: the pods that should have finished terminating by now (see `lost_pods`). These pods are in none of the
@@ -39,6 +40,10 @@ class Observed:
     - `ended`: for each pod UID, the Unix time at which this manager first saw that the pod had ended. We do not use the
       timestamps in the pod's status, because they come from the clock of the pod's node.
     - `terminating`: for each pod UID, the seconds for which this manager has seen the pod terminating.
+    - `unaccepted`: for each pod UID, the seconds for which this manager has seen the pod waiting for its kubelet.
+    - `rejections`: why the API server has rejected a child in the previous reconcile, by the child's name.
+    - `records`: the stored records of the job's sites, by name (see `rollouts.records`).
+    - `rollouts`: the rollouts of the job's Models, by the name of the Model.
     """
 
     owned: Mapping[GroupVersionKind, Mapping[str, Object]] = field(default_factory=dict)
@@ -51,6 +56,10 @@ class Observed:
     terminating: Mapping[str, float] = field(default_factory=dict)
     lost: Sequence[Object] = ()
     evictions: Evictions = field(default_factory=Evictions)
+    unaccepted: Mapping[str, float] = field(default_factory=dict)
+    rejections: Mapping[str, Problem] = field(default_factory=dict)
+    records: Mapping[str, Object] = field(default_factory=dict)
+    rollouts: Mapping[str, Rollout] = field(default_factory=dict)
 
     def of(self, kind: GroupVersionKind) -> Mapping[str, Object]:
         """Return the job's children of one kind, by name."""
@@ -83,16 +92,36 @@ def _is_beside(pod: Object, workload: Workload, job: Job[Any]) -> bool:
 
 
 @dataclass(frozen=True, slots=True)
-class Rollout:
-    """The workers that must keep running until their replacement's model is downloaded. See the module `rollouts`.
+class SiteRecord:
+    """The record of one site, as it is stored and as it should be.
 
-    :param held: the pods and Deployments that must stay unchanged for now. Each name maps to the reason for the wait.
-    :param download_pods: the desired pods that download the new models, by name.
-    :param requeue_after: the seconds until a failed download pod, or a failed dry run, is tried again.
+    :param annotations: the annotations that the record should have, or None if the record needs no write.
+    :param is_acted_on: the reconcile is about to create or replace the worker according to the record.
     """
 
-    held: Mapping[str, Problem] = field(default_factory=dict)
+    name: str
+    stored: Object | None
+    annotations: Mapping[str, str | None] | None
+    is_acted_on: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Replacements:
+    """The state of the workers that serve requests. Workers are identified by the names of their workloads.
+
+    :param held: the workers whose pod or Deployment must be left exactly as it is.
+    :param behind: the workers that do not run the job's current spec. The version of the Model does not matter here.
+    :param problems: why a worker does not run the job's current spec with the current version of its Model.
+    :param download_pods: the desired download pods, by name.
+    :param records: the records of the workers, which must be stored before any worker is changed.
+    :param requeue_after: the seconds until the next deadline or retry.
+    """
+
+    held: Set[str] = frozenset()
+    behind: Set[str] = frozenset()
+    problems: Mapping[str, Problem] = field(default_factory=dict)
     download_pods: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    records: Sequence[SiteRecord] = ()
     requeue_after: float | None = None
 
 
@@ -111,7 +140,8 @@ class JobSnapshot:
         `references` holds these objects as they were before the edit.
     :param run_inputs: the value for `status.inputs`, which records the Models and Datasets that the workers started
         with. None if the job needs no such record.
-    :param rollout: the workers that are not replaced yet, because their new model has not been downloaded.
+    :param workload_kind: the kind of object that normally runs a worker of this job.
+    :param replacements: the state of the workers that serve requests, once the module `rollouts` has looked at them.
     """
 
     job: Job[Any]
@@ -122,16 +152,15 @@ class JobSnapshot:
     problem: Problem | None = None
     outdated: Problem | None = None
     run_inputs: Mapping[str, Any] | None = None
-    rollout: Rollout = field(default_factory=Rollout)
+    workload_kind: GroupVersionKind = POD
+    replacements: Replacements = field(default_factory=Replacements)
 
     def manifests(self, workloads: Sequence[Workload]) -> tuple[Children, dict[str, Problem]]:
-        """Return the manifests for these workloads, and the problem of each workload that cannot be applied now."""
+        """Return the manifests for these workloads, and the problem of each workload whose manifest cannot be built."""
         children, reasons = manifests(self.job, workloads, self.references)
-        held = [workload for workload in workloads if workload.name in self.rollout.held]
-        ready = {kind: dict(each) for kind, each in children.items()}
-        for workload in held:
-            del ready[workload.kind][workload.name]
-        return ready, reasons | {workload.name: self.rollout.held[workload.name] for workload in held}
+        held = self.replacements.held
+        ready = {kind: {name: each[name] for name in each if name not in held} for kind, each in children.items()}
+        return ready, reasons
 
 
 def is_for(child: Object, job: Job[Any]) -> bool:

@@ -1,20 +1,19 @@
-"""The controller of Models and Datasets, which reports in their status whether jobs can use them.
+"""What the controllers of Models and of Datasets share: each reports in the status whether jobs can use an object.
 
-The controller of a job also checks the job's Models and Datasets, but only when it starts the job's workers. The
-controller in this module reports a problem earlier, as soon as the Model or Dataset is created.
+The controller of a job also checks the job's Models and Datasets, but only when it starts the job's workers. These
+two controllers report a problem earlier, as soon as the Model or Dataset is created.
 """
 
 from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from informers import GroupVersionKind, InvalidError, Object, ObjectKey
 from informers.kinds import SECRET
-from pysedna.controller import Context, Controller, Manager, Result, Watch, named_by, rfc3339
+from pysedna.controller import Context, Manager, Watch, named_by, rfc3339
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import resolve, storage_of
 from pysedna.sedna.jobs.children.worker import Input
@@ -47,60 +46,51 @@ class Readiness:
 
 USABLE = Readiness(True, "Usable", "jobs can refer to it; whether the file exists is not checked")
 
-Check = Callable[[Object, Mapping[str, Any]], Readiness]
-"""A function that returns the Readiness of a Model or Dataset, given the object and its latest status.
 
-The function is called only if the object's URL and Secret are valid.
-"""
+class ReferenceReporter:
+    """Checks the URL and the Secret of Models or Datasets, and writes their status.
 
-
-def add_reference_controller(
-    manager: Manager,
-    kind: GroupVersionKind,
-    reference: Callable[[str], Input],
-    check: Check = lambda obj, stored: USABLE,
-    *,
-    options: JobOptions | None,
-) -> Controller:
-    """Add the controller of Models or Datasets to a manager.
-
-    :param reference: a function that takes the name of a Model or Dataset, and returns an Input that refers to it.
+    The controller must have the watch `secrets`, which reconciles an object when its Secret changes.
     """
-    recorder = manager.recorder(f"{kind[1].lower()}-controller")
-    host_paths = (options or JobOptions()).host_paths
 
-    def reconcile(obj: dict[str, Any], context: Context) -> Result | None:
-        seen = Object.from_dict(obj)
-        inputs = [reference(seen.name)]
-        found = resolve(inputs, lambda of, name: context.lister(of).get(ObjectKey(seen.namespace, name)), host_paths)
-        used = storage_of(inputs, found)
-        problem, now = used if isinstance(used, Problem) else None, rfc3339(time.time())
+    def __init__(self, manager: Manager, kind: GroupVersionKind, options: JobOptions | None) -> None:
+        self._recorder = manager.recorder(f"{kind.kind.lower()}-controller")
+        self._host_paths = (options or JobOptions()).host_paths
+        self.secrets = Watch(SECRET, named_by("spec.credentialName"), metadata_only=True)
 
-        def judge(stored: Mapping[str, Any]) -> Readiness:
-            return check(seen, stored) if problem is None else Readiness(False, problem.reason, problem.message)
+    def problem(self, seen: Object, reference: Input, context: Context) -> Problem | None:
+        """Return why no worker can use an object. `reference` is an Input that refers to the object."""
 
+        def look_up(kind: GroupVersionKind, name: str) -> Object | None:
+            return context.lister(kind).get(ObjectKey(seen.namespace, name))
+
+        used = storage_of([reference], resolve([reference], look_up, self._host_paths))
+        return used if isinstance(used, Problem) else None
+
+    def report(
+        self,
+        seen: Object,
+        problem: Problem | None,
+        context: Context,
+        compute: Callable[[Mapping[str, Any], str], StatusChange],
+    ) -> bool:
+        """Write the status that `compute` returns for the latest status and the time. Return False if it is invalid."""
+        now = rfc3339(time.time())
         try:
-            update_status(context, recorder, seen, lambda stored: status(seen, stored, judge(stored), now))
+            update_status(context, self._recorder, seen, lambda stored: compute(stored, now))
         except InvalidError:
             # The status is invalid if the cluster has upstream Sedna's Dataset CRD, which requires a number of samples.
             # Adding that number would not help, because the CRD has no field for conditions, so the API server would
             # drop them. An event is the only way left to report the problem.
             if problem is not None:
-                recorder.event(seen, "Warning", problem.reason, problem.message)
-            return None
-        requeue_after = judge(seen.get("status") or {}).requeue_after
-        return None if requeue_after is None else Result(requeue_after=requeue_after)
+                self._recorder.event(seen, "Warning", problem.reason, problem.message)
+            return False
+        return True
 
-    def while_paused(obj: dict[str, Any], context: Context) -> None:
-        seen, now = Object.from_dict(obj), rfc3339(time.time())
-        unknown = Readiness("Unknown", PAUSE.reason, PAUSE.message)
-        with suppress(InvalidError):  # Sedna's own CRD may reject the status; see `reconcile`
-            update_status(context, recorder, seen, lambda stored: status(seen, stored, unknown, now))
-
-    secrets = Watch(SECRET, named_by("spec.credentialName"), metadata_only=True)
-    return manager.reconciler(
-        kind, reconcile, name=kind[1].lower(), report_status=False, while_paused=while_paused, watches=[secrets]
-    )
+    def while_paused(self, obj: dict[str, Any], context: Context) -> None:
+        """Report in the status that an object is paused."""
+        seen, unknown = Object.from_dict(obj), Readiness("Unknown", PAUSE.reason, PAUSE.message)
+        self.report(seen, None, context, lambda stored, now: status(seen, stored, unknown, now))
 
 
 def status(seen: Object, stored: Mapping[str, Any], ready: Readiness, now: str) -> StatusChange:

@@ -1,233 +1,286 @@
-"""Keeps an old worker running until the model of its replacement is on the node. The only I/O is dry-run requests.
+"""Applies the rules of `rollouts.site` to the workers of a job. The only I/O is dry-run requests.
 
-Many workers have to stop before their replacements start, because both would need the same camera, port or GPU. The
-replacement downloads its model in an init container. If that download failed after the old worker had stopped, no
-worker would be left to serve requests.
-
-To avoid being left without a worker, a separate *download pod* first runs the replacement's downloads on each node of
-the worker. The Deployment or pod of the old worker stays unchanged until the download pods have succeeded. A download
-pod stores the model in the node's model cache, where the replacement finds the model. On a node without a model
-cache, the replacement has to repeat the download, but the download pod has at least shown that the download works.
-
-The old worker is kept during the download even if it is unhealthy. A worker may be unhealthy only briefly, for example
-after a crash or a reboot of its node. Such a worker can recover with its old model, whereas its replacement cannot
-start at all if the new model cannot be downloaded.
+The job's spec and Models say which template each worker should get in the end. `with_rollout` replaces these workloads
+with the workloads that should run *now*: an old worker stays until its successor is prepared and its wave has come, and
+a failed successor gives way to the template that last worked. The lifecycle of the job then plans as usual.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+import msgspec
+
 from informers import Object
 from informers.kinds import DEPLOYMENT, POD
-from informers.objects import failure_message, unix_time
+from informers.redaction import redact
+from pysedna.sedna.api import Model
 from pysedna.sedna.jobs.children import deployments, labels
-from pysedna.sedna.jobs.children.download_pods import download_pod, has_downloaded, node_constraints
-from pysedna.sedna.jobs.children.exclusive import lacks_room
-from pysedna.sedna.jobs.children.pod_state import is_active, is_cut_off, node_name, pending_message, pod_problem
-from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, REJECTED, Problem, combine
-from pysedna.sedna.jobs.children.references import storage_of
-from pysedna.sedna.jobs.children.storage import Storage
-from pysedna.sedna.jobs.children.workload import Workload
-from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Rollout
+from pysedna.sedna.jobs.children.downloader import restoring
+from pysedna.sedna.jobs.children.pinning import pinned_node, with_outage_tolerations
+from pysedna.sedna.jobs.children.problems import (
+    ROLLBACK_FAILED,
+    ROLLED_BACK,
+    ROLLOUT_HALTED,
+    WAITING_FOR_WAVE,
+    Problem,
+    combine,
+)
+from pysedna.sedna.jobs.children.references import Version
+from pysedna.sedna.jobs.children.workload import Workload, template_of, workload_name
+from pysedna.sedna.jobs.reconcile import preparation, worker_health
+from pysedna.sedna.jobs.reconcile.inputs import with_version
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Replacements, SiteRecord
+from pysedna.sedna.jobs.reconcile.preparation import DryRun, Preparation
+from pysedna.sedna.jobs.rollouts import site as rules
+from pysedna.sedna.jobs.rollouts.records import (
+    Revision,
+    Rollout,
+    Site,
+    annotations_of,
+    read_site,
+    read_template,
+    record_name,
+)
 
-RETRY_SECONDS = 60.0  # the wait before a download pod that was rejected or evicted is tried again
-SERVER_RETRY_SECONDS = 10.0  # the wait before a dry run is repeated after an error that says nothing about the pod
-
-DryRun = Callable[[Mapping[str, Any]], Problem | None]
-"""Returns why the API server would not create a pod, or None if it would create the pod.
-
-The reason of the Problem is `REJECTED` only if the server objects to the pod, and not if a webhook fails, for example.
-"""
+_CAUSE_LIMIT = 500  # characters
 
 
-def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
-    """Return the snapshot, with the node's model cache disabled if the API server rejects pods that mount the cache.
+def with_rollout(snapshot: JobSnapshot, dry_run: DryRun, unchecked: Problem | None, now: float) -> JobSnapshot:
+    """Return the snapshot with the workloads that should run now, and with the next records of the job's sites.
 
-    The cache is a hostPath volume, which Pod Security and other policies forbid in many namespaces. To find out whether
-    the cache is forbidden, we send two dry-run requests to create a pod, one with the cache and one without. The cache
-    counts as forbidden if the first pod is rejected, and the second pod is accepted or rejected with another message.
-    The cause of a rejection, such as a used-up quota, may end between the two requests. So the first request is
-    repeated, and must be rejected again.
-
-    In all other cases of an error, for example if an admission webhook is down, we cannot tell whether the cache is
-    forbidden. New workers then get the cache, and after an error of the server, existing workers are not replaced. No
-    event tells us when the webhook is back, so the returned snapshot requests another reconcile.
+    :param unchecked: why it is unknown whether new pods may use the node's cache. No replacement begins then.
+    :param now: the Unix time.
     """
-    found = snapshot.references
-    private = replace(found, downloader=replace(found.downloader, namespace=None))
-    for workload, storage in _downloading(snapshot):
-        other = storage_of(workload.worker.inputs, private)
-        if other != storage and not isinstance(other, Problem) and not _is_settled(workload, snapshot):
-            # The dry run needs a pod name that is not taken. A download pod's name is derived from the spec hash, and
-            # an empty hash gives a name that no real pod has.
-            probe = replace(workload, spec_hash="")
-            with_cache, without_cache = (download_pod(snapshot.job, probe, each, "") for each in (storage, other))
-            if (answer := dry_run(with_cache)) is None:
-                break
-            if answer.reason == REJECTED and _is_cache_at_fault(answer, dry_run, with_cache, without_cache):
-                return replace(snapshot, references=private)
-            problem = Problem(answer.reason, f"cannot check a new pod, so the old worker is kept: {answer.message}")
-            held = {} if answer.reason == REJECTED else dict.fromkeys(_outdated(snapshot), problem)
-            return replace(snapshot, rollout=Rollout(held, requeue_after=_retry_seconds(answer)))
-    return snapshot
+    return _with_results(snapshot, [site.advance(dry_run, unchecked, now) for site in _sites(snapshot)])
 
 
-def _is_cache_at_fault(
-    rejection: Problem, dry_run: DryRun, with_cache: Mapping[str, Any], without_cache: Mapping[str, Any]
-) -> bool:
-    if (control := dry_run(without_cache)) is None:
-        return (again := dry_run(with_cache)) is not None and again.reason == REJECTED
-    # A message may have a request ID, so two different messages mean something only if the first message repeats.
-    return control.reason == REJECTED and control != rejection and dry_run(with_cache) == rejection
+def as_recorded(snapshot: JobSnapshot) -> JobSnapshot:
+    """Return the snapshot with the workloads that the stored records choose. No replacement begins or ends."""
+    return _with_results(snapshot, [site.stay() for site in _sites(snapshot)])
 
 
-def _outdated(snapshot: JobSnapshot) -> Iterator[str]:
-    """Yield the name of each workload that downloads something, and whose pod or Deployment has an earlier spec."""
-    for workload, _ in _downloading(snapshot):
-        live = snapshot.observed.of(workload.kind).get(workload.name)
-        hash_of = labels.spec_hash_of if workload.kind == POD else deployments.template_hash
-        if live is not None and hash_of(live, snapshot.job.kind) != workload.spec_hash:
-            yield workload.name
+def paused_records(records: Mapping[str, Object], rollouts: Mapping[str, Rollout]) -> Iterator[SiteRecord]:
+    """Yield the next records of a job whose workers must not be changed, so that its sites block no rollout.
+
+    :param rollouts: the rollouts of the sites' Models, by the name of the Model.
+    """
+    for name, stored in records.items():
+        if (site := read_site(stored)) is not None:
+            ticket = rollouts[site.model].tickets.get(name) if site.model in rollouts else None
+            yield SiteRecord(name, stored, annotations_of(rules.pause(site, ticket), read_template(stored)))
 
 
-def with_rollout(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
-    """Return the snapshot with `rollout` set: the workers that must not be replaced yet, and their download pods."""
-    steps = {
-        workload.name: [_step(workload, storage, node, snapshot, dry_run) for node in _nodes(workload, snapshot)]
-        for workload, storage in _downloading(snapshot)
-        if _must_download_first(workload, snapshot)
-    }
-    every = [step for each in steps.values() for step in each]
-    waits = [snapshot.rollout.requeue_after, *(step.retry_after for step in every)]
-    held = {name: problem for name, each in steps.items() if (problem := _hold_reason(each))}
-    rollout = Rollout(
-        held={**held, **snapshot.rollout.held},
-        download_pods={step.pod["metadata"]["name"]: step.pod for step in every if step.pod is not None},
+class _Result(NamedTuple):
+    """What a reconcile does about one site. `workload` is None if the worker must be left exactly as it is."""
+
+    given: Workload
+    workload: Workload | None
+    is_behind: bool
+    record: SiteRecord
+    problem: Problem | None = None
+    download_pods: Mapping[str, Mapping[str, Any]] = {}
+    requeue_after: float | None = None
+
+
+def _sites(snapshot: JobSnapshot) -> list[_SiteView]:
+    is_service = snapshot.workload_kind == DEPLOYMENT
+    return [_SiteView(each, snapshot) for each in snapshot.workloads if is_service or each.worker.serves]
+
+
+def _with_results(snapshot: JobSnapshot, results: list[_Result]) -> JobSnapshot:
+    chosen = {result.given.name: result.workload for result in results}
+    waits = [worker_health.requeue_after(snapshot), *(result.requeue_after for result in results)]
+    replacements = Replacements(
+        held={name for name, workload in chosen.items() if workload is None},
+        behind={result.given.name for result in results if result.is_behind},
+        problems={result.given.name: result.problem for result in results if result.problem is not None},
+        download_pods={name: pod for result in results for name, pod in result.download_pods.items()},
+        records=[result.record for result in results],
         requeue_after=min((wait for wait in waits if wait is not None), default=None),
     )
-    return replace(snapshot, rollout=rollout)
+    workloads = [chosen.get(workload.name) or workload for workload in snapshot.workloads]
+    return replace(snapshot, workloads=workloads, replacements=replacements)
 
 
-class _Step(NamedTuple):
-    """The state of the download of a worker's new model on one node.
+class _SiteView:
+    """One worker in one reconcile: its workload for the current spec, its stored record, and its Model's rollout."""
 
-    `pod` is the desired download pod. `wait` says why the old worker must not be replaced yet. `retry_after` is the
-    number of seconds until a failed download is tried again.
-    """
+    def __init__(self, given: Workload, snapshot: JobSnapshot) -> None:
+        job, observed, worker = snapshot.job, snapshot.observed, given.worker
+        self._given, self._snapshot = given, snapshot
+        # An adopted pod can stand in for the Deployment of a service, but only a Deployment can succeed that pod.
+        is_stand_in = given.kind != snapshot.workload_kind
+        self._spec = (
+            replace(given, kind=DEPLOYMENT, name=workload_name(job, worker, DEPLOYMENT)) if is_stand_in else given
+        )
+        self._deployment = observed.of(DEPLOYMENT).get(given.name)
+        self._live = worker_health.live_hash(self._spec, snapshot)
+        self._name = record_name(job.object, "-".join(given.slot))
+        self._stored = observed.records.get(self._name)
+        self._saved: Mapping[str, Any] | None = read_template(self._stored)
+        site = read_site(self._stored) or Site(kind=job.kind, name=job.name, worker=worker.type)
+        good = site.good if self._saved is not None else None
+        self._site = msgspec.structs.replace(site, model=worker.model, node=given.node, good=good)
+        self._rollout = observed.rollouts.get(worker.model)
+        self._ticket = self._rollout.tickets.get(self._name) if self._rollout is not None else None
+        model = snapshot.references.models.get(worker.model)
+        self._version = Version.of(model) if isinstance(model, Model) else None
+        of_model = (model.metadata.annotations or {}) if isinstance(model, Model) else {}
+        self._deadline = rules.read_deadline(job.annotations, of_model)
 
-    pod: Mapping[str, Any] | None
-    wait: Problem | None = None
-    retry_after: float | None = None
+    def stay(self) -> _Result:
+        """Return the result for a reconcile that leaves the record as it is."""
+        revision = rules.revision_to_run(self._site, self._worker(), self._rollout)
+        return self._result(self._site, revision, SiteRecord(self._name, self._stored, None))
+
+    def advance(self, dry_run: DryRun, unchecked: Problem | None, now: float) -> _Result:
+        """Return the result of the site's next step. See `with_rollout` for the parameters."""
+        snapshot, rollout, ticket, worker = self._snapshot, self._rollout, self._ticket, self._worker()
+        site, steps = rules.judge(self._site, worker, rollout, ticket, now), []
+        if rules.awaits_sign_of_life(site, worker, now):
+            if (question := preparation.sign_of_life(self._at(site.version, site), snapshot, dry_run)) is not None:
+                steps.append(question)
+            else:
+                site = rules.judge(site, replace(worker, has_answered=True), rollout, ticket, now)
+        template = (
+            self._live_template(site)
+            if site.good and site.good.spec_hash == worker.live and worker.phase == "ready"
+            else None
+        )
+        self._saved = template or self._saved
+
+        goal, download = rules.goal_of(site, worker, rollout), Preparation()
+        if goal is not None:
+            successor = self._at(goal.version, site)
+            download = (
+                preparation.prepare(successor, snapshot, dry_run, run=site.checks)
+                if unchecked is None
+                else Preparation(problem=unchecked)
+            )
+        obstacle = self._deadline if isinstance(self._deadline, Problem) else download.problem
+        site = rules.proceed(site, worker, rollout, ticket, goal, obstacle and _shown(obstacle), now)
+        revision = rules.revision_to_run(site, worker, rollout)
+        if goal == revision:  # the replacement has begun
+            goal, download, obstacle = None, Preparation(), None
+
+        # A worker that was never seen needs no record yet, and the record of a new trial is looked at again soon,
+        # because the trial may change nothing that would cause an event.
+        annotations = None if self._stored is None and worker.live is None else annotations_of(site, self._saved)
+        record = SiteRecord(self._name, self._stored, annotations, is_acted_on=revision.spec_hash != worker.live)
+        result = self._result(site, revision, record)
+        is_new = site.trial is not None and site.trial.spec_hash != (self._site.trial and self._site.trial.spec_hash)
+        if (
+            result.workload is not None
+            and not rules.is_going_back(site)
+            and preparation.is_stuck(result.workload, snapshot)
+        ):
+            # The rolling update has no room, so `desired_children` is about to stop the old pods first.
+            room = preparation.prepare(result.workload, snapshot, dry_run, run=site.checks)
+            steps.append(room)
+            if room.problem is not None:
+                result, obstacle = result._replace(workload=None), obstacle or room.problem
+        steps.append(download)
+        waits = [rules.seconds_left(site, worker, now), 1.0 if is_new else None, *(step.retry_after for step in steps)]
+        return result._replace(
+            problem=self._problem(site, worker, revision, goal, obstacle),
+            download_pods={name: pod for step in steps for name, pod in step.pods.items()},
+            requeue_after=min((wait for wait in waits if wait is not None), default=None),
+        )
+
+    def _worker(self) -> rules.Worker:
+        site, live = self._site, self._live
+        to_run = live if site.trial is None else site.trial.spec_hash
+        health = worker_health.health(self._spec, self._snapshot, to_run, was_offline=site.state == "Offline")
+        versions = (self._version, site.version)
+        return rules.Worker(
+            latest=Revision(spec_hash=self._spec.spec_hash, version=self._version),
+            with_version=lambda version: Revision(spec_hash=self._at(version, site).spec_hash, version=version),
+            live=live,
+            state=health.state,
+            phase=health.phase,
+            cause=_shown(Problem("", health.cause)).message,
+            pods=health.pods,
+            has_probe=health.has_probe,
+            deadline=rules.DEFAULT_DEADLINE if isinstance(self._deadline, Problem) else self._deadline,
+            is_bare_pod=self._spec.kind == POD,
+            can_save=self._deployment is not None or any(self._at(each, site).spec_hash == live for each in versions),
+        )
+
+    def _at(self, version: Version | None, site: Site) -> Workload:
+        """Return the workload for the job's spec and a version of the Model."""
+        workload = self._spec if version == self._version else with_version(self._spec, version, self._snapshot)
+        return replace(workload, keep=site.good.spec_hash if site.good is not None else self._live or "")
+
+    def _live_template(self, site: Site) -> Mapping[str, Any] | None:
+        """Return the template that the worker runs, or None if the template is unknown.
+
+        A stored pod includes what admission webhooks have added, so the template of a bare pod is built again.
+        """
+        if self._deployment is not None:
+            return dict(self._deployment.to_dict()["spec"]["template"])
+        built = self._at(site.version, site)
+        return (
+            template_of(self._snapshot.job, built, self._snapshot.references) if built.spec_hash == self._live else None
+        )
+
+    def _result(self, site: Site, revision: Revision, record: SiteRecord) -> _Result:
+        is_behind = labels.template_part(revision.spec_hash) != labels.template_part(self._spec.spec_hash)
+        return _Result(self._given, self._workload_for(site, revision), is_behind, record)
+
+    def _workload_for(self, site: Site, revision: Revision) -> Workload | None:
+        """Return the workload that has this revision, or None if only the running worker has it."""
+        if self._given is not self._spec and revision.spec_hash == self._given.spec_hash:
+            return self._given
+        if self._deployment is None and self._spec.kind == DEPLOYMENT and self._live == revision.spec_hash:
+            return self._spec if self._spec.spec_hash == revision.spec_hash else None  # an adopted pod keeps serving
+        built = self._at(revision.version, site)
+        if built.spec_hash == revision.spec_hash and not rules.is_going_back(site):
+            return built
+        template = self._saved if site.good is not None and site.good.spec_hash == revision.spec_hash else None
+        if self._deployment is not None and self._live == revision.spec_hash:
+            template = self._live_template(site)
+        if template is None:
+            return None
+        # If the node has had no room for two pods, the way back has no room for two pods either.
+        stops_first = self._deployment is None or deployments.is_recreated(self._deployment)
+        node = pinned_node(template["spec"])
+        return replace(
+            built,
+            spec_hash=revision.spec_hash,
+            worker=replace(built.worker, exclusive=stops_first),
+            node=node,
+            template=with_outage_tolerations(template) if node else template,
+            # A rolling update has kept the old pods, and only the very same template leaves them running.
+            saved=restoring(template) if stops_first else template,
+        )
+
+    def _problem(
+        self, site: Site, worker: rules.Worker, running: Revision, goal: Revision | None, obstacle: Problem | None
+    ) -> Problem | None:
+        """Return why the worker does not run the template for the current spec and Model."""
+        failure, back = site.failure, None
+        if (
+            failure is not None
+            and site.good is not None
+            and site.good.spec_hash == running.spec_hash != failure.spec_hash
+        ):
+            back = Problem(ROLLED_BACK, f"went back to the template that last worked, because {failure.cause}")
+            if failure.rollback_cause and site.state != "Serving":
+                message = f"{failure.cause}; the template that last worked fails too: {failure.rollback_cause}"
+                back = Problem(ROLLBACK_FAILED, message)
+        if goal is not None and rules.needs_ticket(site, goal, worker):
+            rollout = f"the rollout of Model {site.model}"
+            if self._rollout is not None and rules.is_stopped(site, worker, self._rollout):
+                verb = "skips this site" if site.name in self._rollout.skipped else "is halted"
+                return back or Problem(ROLLOUT_HALTED, f"{rollout} {verb}, so the old model is kept")
+            obstacle = obstacle or Problem(WAITING_FOR_WAVE, f"the old model is kept until {rollout} reaches this site")
+        return combine([back, obstacle])
 
 
-def _step(workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot, dry_run: DryRun) -> _Step:
-    small, full = (download_pod(snapshot.job, workload, storage, node, is_small=each) for each in (True, False))
-    name, observed = small["metadata"]["name"], snapshot.observed
-    downloading = Problem(DOWNLOADING, f"see the log of pod {name}")
-    if (pod := observed.download_pods.get(name)) is None:
-        if (error := dry_run(small)) is None:
-            return _Step(small, downloading)
-        if error.reason == REJECTED and full != small and dry_run(full) is None:
-            return _Step(full, downloading)
-        return _Step(None, Problem(error.reason, f"cannot create Pod {name}: {error.message}"), _retry_seconds(error))
-    if has_downloaded(pod):
-        return _Step(pod)
-    if pod.uid in observed.ended:
-        failed = Problem(DOWNLOAD_FAILED, f"{failure_message(pod)}; it is replaced after {RETRY_SECONDS:g} s")
-        left = observed.ended[pod.uid] + RETRY_SECONDS - unix_time(snapshot.now, 0.0)
-        # Keep the failed pod until RETRY_SECONDS have passed. Then leave the pod out of the desired children, so that
-        # it is deleted. The deletion event triggers another reconcile, which creates the pod again.
-        return _Step(pod, failed, left) if left > 0 else _Step(None, failed)
-    return _Step(pod, pod_problem(pod) or Problem(DOWNLOADING, pending_message(pod) or downloading.message))
-
-
-def _retry_seconds(error: Problem) -> float:
-    return RETRY_SECONDS if error.reason == REJECTED else SERVER_RETRY_SECONDS
-
-
-def _hold_reason(steps: Sequence[_Step]) -> Problem | None:
-    waits = [step.wait for step in steps if step.wait is not None]
-    # Put failed downloads before running downloads, because `combine` merges the problems into a single problem that
-    # has the reason of the first problem in the list.
-    waits.sort(key=lambda wait: wait.reason == DOWNLOADING)
-    problem = combine(waits)
-    if problem is None:
-        return None
-    verb = "is being downloaded" if problem.reason == DOWNLOADING else "cannot be downloaded"
-    return Problem(problem.reason, f"the new model {verb}, so the old worker is kept: {problem.message}")
-
-
-def _downloading(snapshot: JobSnapshot) -> Iterator[tuple[Workload, Storage]]:
-    """Yield each workload that downloads something before it starts, together with its Storage.
-
-    Yield nothing if the job's spec was rejected, so that no download pod is created for an invalid job.
-    """
-    for workload in snapshot.workloads if snapshot.problem is None else ():
-        if any(input_.download for input_ in workload.worker.inputs):
-            storage = storage_of(workload.worker.inputs, snapshot.references)
-            if not isinstance(storage, Problem) and storage.init_containers:
-                yield workload, storage
-
-
-def _is_settled(workload: Workload, snapshot: JobSnapshot) -> bool:
-    live, kind = snapshot.observed.of(workload.kind).get(workload.name), snapshot.job.kind
-    if live is None:
-        return False
-    if workload.kind == POD:
-        return labels.spec_hash_of(live, kind) == workload.spec_hash and not _has_failed(live)
-    return deployments.template_hash(live, kind) == workload.spec_hash and deployments.is_available(live)
-
-
-def _has_failed(pod: Object) -> bool:
-    return (pod.get("status") or {}).get("phase") == "Failed"
-
-
-def _must_download_first(workload: Workload, snapshot: JobSnapshot) -> bool:
-    """Return whether an old worker is about to be stopped for a replacement that serves a Model.
-
-    Downloading first is useful even if the replacement has the same Model. The file may have changed, the node may not
-    have cached it yet, and the new pod template may have different settings for reaching the server.
-    """
-    return bool(labels.models_hash(workload.spec_hash) and _hashes_to_stop(workload, snapshot) - {workload.spec_hash})
-
-
-def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:
-    """Return the spec hashes of the old pods that the next update would stop without waiting for their replacements."""
-    job, observed = snapshot.job, snapshot.observed
-    pods = observed.pods_of(workload, job)
-    running = {labels.spec_hash_of(pod, job.kind) for pod in pods if is_active(pod)}
-    if workload.kind == POD:
-        return running
-    live = observed.of(DEPLOYMENT).get(workload.name)
-    if live is None or not deployments.replicas(live):  # the worker may have an adopted pod without a Deployment
-        adopted = filter(is_active, observed.adopted_pods(workload, job))
-        return {labels.spec_hash_of(pod, job.kind) for pod in adopted} if workload.is_recreated(job) else set()
-    if live.deletion_timestamp is not None:
-        return set()
-    replicas = deployments.replicas(live) if workload.worker.replicas is None else workload.worker.replicas
-    if not replicas:
-        return set()
-    if (current := deployments.template_hash(live, job.kind)) != workload.spec_hash:
-        stops_first = workload.is_recreated(job) or deployments.max_unavailable(live, replicas) > 0
-        return {current, *running} if stops_first else set()
-    # The Deployment already has the new template, and a rolling update keeps the old pods until the new pods are ready.
-    # But if the node has no room for a new pod, the module `desired_children` is about to switch the Deployment to the
-    # strategy Recreate. That switch stops the old pods.
-    is_stuck = any(labels.spec_hash_of(pod, job.kind) == current and lacks_room(pod) for pod in pods)
-    return running if is_stuck and not deployments.is_recreated(live) else set()
-
-
-def _nodes(workload: Workload, snapshot: JobSnapshot) -> list[str]:
-    """Return the nodes on which a worker's new pods will probably run, or [""] if the scheduler has yet to choose.
-
-    The scheduler chooses no unreachable node, so the other nodes do not wait for a download there.
-    """
-    spec = workload.template["spec"]
-    if spec.get("nodeName"):
-        return [str(spec["nodeName"])]
-    pods = [pod for pod in snapshot.observed.pods_of(workload, snapshot.job) if is_active(pod) and not is_cut_off(pod)]
-    staying = {node_name(pod) for pod in pods if node_constraints(pod.to_dict()["spec"]) == node_constraints(spec)}
-    return sorted(staying - {""}) or [""]
+def _shown(problem: Problem) -> Problem:
+    """Return a problem whose message is fit for a record, from which it gets into statuses, Events and pages."""
+    message = redact(problem.message)
+    return Problem(problem.reason, message if len(message) <= _CAUSE_LIMIT else message[: _CAUSE_LIMIT - 3] + "...")

@@ -1,8 +1,9 @@
 """Computes the status of a Sedna service, such as a JointInferenceService, from its Deployments and pods. Does no I/O.
 
-A worker is active when its Deployment has the template of the current spec and has finished its rollout. A worker has
-failed when it cannot run without help, for example because of a crash loop, an image that cannot be pulled, or a stuck
-rollout. A worker is never both active and failed. Neither state is final: the status recovers when the workers do.
+A worker is active when its Deployment has the template of the current spec and has finished its rollout. The worker
+may still serve an earlier version of its Model, because the Model's status reports on that. A worker has failed when it
+cannot run without help, for example because of a crash loop, an image that cannot be pulled, or a stuck rollout. A
+worker is never both active and failed. Neither state is final: the status recovers when the workers do.
 """
 
 from __future__ import annotations
@@ -55,9 +56,8 @@ class _State:
 def status(snapshot: JobSnapshot) -> StatusChange:
     """Compute the status of a service."""
     job, observed, problem, now = snapshot.job, snapshot.observed, snapshot.problem, snapshot.now
-    states = [
-        _state(job, workload, observed, workload.name in snapshot.rollout.held) for workload in snapshot.workloads
-    ]
+    behind = snapshot.replacements.behind
+    states = [_state(job, workload, observed, workload.name in behind) for workload in snapshot.workloads]
     blockers = [
         Problem(state.blocker.reason, f"{state.worker} worker: {state.blocker.message}")
         for state in states
@@ -80,13 +80,13 @@ def status(snapshot: JobSnapshot) -> StatusChange:
     return StatusChange(fields, conditions, events)
 
 
-def _state(job: Job[Any], workload: Workload, observed: Observed, is_held: bool) -> _State:
+def _state(job: Job[Any], workload: Workload, observed: Observed, is_behind: bool) -> _State:
     worker = workload.worker.type
     if workload.kind == POD:  # the worker is a pod without a Deployment, adopted from Sedna's Global Manager
         return _state_of_pod(job, workload, observed.of(POD)[workload.name])
     found, pods = observed.of(DEPLOYMENT).get(workload.name), observed.pods_of(workload, job)
     adopted = [pod for pod in observed.adopted_pods(workload, job) if pod_state(pod) is PodState.RUNNING]
-    old_worker_serves = adopted or (is_held and found is not None and deployments.is_available(found))
+    old_worker_serves = adopted or (is_behind and found is not None and deployments.is_available(found))
     waits = [f"the old {worker} worker still serves"] if old_worker_serves else []
     if found is None:
         return _State(worker, waits=waits)
@@ -106,7 +106,8 @@ def _state(job: Job[Any], workload: Workload, observed: Observed, is_held: bool)
     is_available = deployments.is_available(found)
     if not is_available and (evicted := observed.evictions.problem(workload)) is not None:
         blockers.append(evicted)
-    return _State(worker, digest == workload.spec_hash and is_available and not blockers, waits, combine(blockers))
+    is_current = digest == workload.spec_hash and not is_behind
+    return _State(worker, is_current and is_available and not blockers, waits, combine(blockers))
 
 
 def _state_of_pod(job: Job[Any], workload: Workload, pod: Object) -> _State:

@@ -11,8 +11,18 @@ from collections.abc import Sequence
 from typing import Any
 
 from informers import GroupVersionKind, Object, ObjectKey
-from informers.kinds import POD, SECRET
-from pysedna.controller import Manager, Owns, Watch, named_by, negate, owned_by
+from informers.kinds import DEPLOYMENT, POD, SECRET
+from pysedna.controller import (
+    Manager,
+    Owns,
+    Watch,
+    any_of,
+    field_changed,
+    generation_changed,
+    named_by,
+    negate,
+    owned_by,
+)
 from pysedna.sedna.api.common import DATASET, MODEL
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.job import read_job
@@ -39,7 +49,9 @@ def watches_of(kind: JobKind[Any], options: JobOptions, owns: Sequence[Owns] = (
         return [name for _, name in named]
 
     named, others = named_by(names), [negate(owned_by(kind.resource))] if owns else []
-    holders = [Watch(MODEL, named), Watch(DATASET, named)]
+    # A Model's status changes with each site of a rollout, and no service reads that status.
+    edits = [any_of(generation_changed, field_changed("metadata.annotations"))]
+    holders = [Watch(MODEL, named, edits if kind.lifecycle.workload_kind == DEPLOYMENT else []), Watch(DATASET, named)]
     return [
         *holders,
         Watch(SECRET, named, metadata_only=True),

@@ -60,13 +60,20 @@ class Progress:
         return ["kubectl", "annotate", *model, "--overwrite", f"{RESUME}={request}"]
 
     @property
+    def halt_message(self) -> str:
+        """Where and why the rollout has halted, and the commands to go on. Empty unless the rollout has halted."""
+        if self.halt is None:
+            return ""
+        retry, skip = shlex.join(self.command()), shlex.join(self.command(self.halt.site))
+        advice = f"correct the Model, or retry with `{retry}`, or skip the site with `{skip}`"
+        return f"the rollout has halted at {self.halt.site}: {self.halt.cause}; {advice}"
+
+    @property
     def message(self) -> str:
         """What the rollout has achieved and what it waits for, and the commands with which a user can help."""
         parts = [f"{len(self.updated)} of {self.sites} sites serve the current version"]
         if self.halt is not None:
-            retry, skip = shlex.join(self.command()), shlex.join(self.command(self.halt.site))
-            advice = f"correct the Model, or retry with `{retry}`, or skip the site with `{skip}`"
-            return f"{parts[0]}; halted at {self.halt.site}: {self.halt.cause}; {advice}"
+            return f"{parts[0]}; {self.halt_message}"
         if self.replacing:
             parts.append(f"being replaced: {_names(self.replacing)}")
         for site in self.stuck[:1]:

@@ -52,6 +52,7 @@ class Worker:
     :param cause: why these pods are not ready, as far as that is known.
     :param pods: a value that changes when one of these pods is replaced, or restarts a container.
     :param deadline: the seconds that these pods may take to become ready.
+    :param has_answered: the worker's node has given the sign of life that `awaits_sign_of_life` asks for.
     """
 
     latest: Revision
@@ -65,6 +66,7 @@ class Worker:
     deadline: float = DEFAULT_DEADLINE
     is_bare_pod: bool = False
     can_save: bool = True
+    has_answered: bool = False
 
 
 def judge(site: Site, worker: Worker, rollout: Rollout | None, ticket: Ticket | None, now: float) -> Site:
@@ -180,7 +182,26 @@ def seconds_left(site: Site, worker: Worker, now: float) -> float | None:
         waits.append((trial.ready, MIN_READY_SECONDS))
     elif trial is not None:
         waits.append((trial.started, _patience(worker)))
-    return min((max(0.0, since + seconds - now) for since, seconds in waits if since is not None), default=None)
+    ends = [since + seconds for since, seconds in waits if since is not None]
+    return min((end - now for end in ends if end > now), default=None)
+
+
+def awaits_sign_of_life(site: Site, worker: Worker, now: float) -> bool:
+    """Return whether the worker on trial has been ready for long enough, so that only its node has yet to answer.
+
+    A model may freeze its node. The pod then appears ready until the node controller notices, which takes longer than
+    several waves. So the trial in the first wave ends only when the node has accepted one more pod.
+    """
+    ready = site.trial.ready if site.trial is not None else None
+    return ready is not None and (worker.has_probe or now >= ready + MIN_READY_SECONDS)
+
+
+def is_going_back(site: Site) -> bool:
+    """Return whether the template on trial is the template that last worked, and is not yet ready again."""
+    trial = site.trial
+    return (
+        trial is not None and trial.ready is None and site.good is not None and site.good.spec_hash == trial.spec_hash
+    )
 
 
 def needs_ticket(site: Site, goal: Revision, worker: Worker) -> bool:
@@ -249,9 +270,11 @@ def _judge_trial(site: Site, trial: Trial, worker: Worker, rollout: Rollout | No
     started = now if trial.started is None else min(trial.started, now)
     if is_ready:
         ready = now if trial.ready is None or trial.pods != worker.pods else min(trial.ready, now)
-        if worker.has_probe or now >= ready + MIN_READY_SECONDS:
+        site = replace(site, trial=Trial(spec_hash=trial.spec_hash, started=started, ready=ready, pods=worker.pods))
+        is_first = not is_rollback and site.ticket is not None and rollout is not None and not rollout.is_proven
+        if awaits_sign_of_life(site, worker, now) and (worker.has_answered or not is_first):
             return replace(site, trial=None, failure=site.failure if is_rollback else None)
-        return replace(site, trial=Trial(spec_hash=trial.spec_hash, started=started, ready=ready, pods=worker.pods))
+        return site
     if now < started + _patience(worker):
         return replace(site, trial=Trial(spec_hash=trial.spec_hash, started=started))
     late = f"the worker was not ready after {worker.deadline:g} s" + (f" ({worker.cause})" if worker.cause else "")

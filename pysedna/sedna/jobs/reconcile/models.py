@@ -1,0 +1,123 @@
+"""The controller of Models, which rolls each edit of a Model out in waves, and reports the progress in the status.
+
+The decisions are in `rollouts.waves`. This controller writes only the Model's record and status. The controllers of the
+jobs read their tickets from that record, and replace the workers.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+from informers import NotFoundError, Object, ObjectKey
+from pysedna.controller import Context, Controller, Manager
+from pysedna.sedna.api.common import MODEL
+from pysedna.sedna.jobs.children.problems import ROLLOUT_HALTED, Problem, combine
+from pysedna.sedna.jobs.children.references import Version, read_model
+from pysedna.sedna.jobs.children.worker import Input
+from pysedna.sedna.jobs.reconcile import record_store
+from pysedna.sedna.jobs.reconcile.conditions import StatusChange, set_condition
+from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
+from pysedna.sedna.jobs.reconcile.record_store import RecordStore
+from pysedna.sedna.jobs.reconcile.references import USABLE, Readiness, ReferenceReporter, status
+from pysedna.sedna.jobs.rollouts import waves
+from pysedna.sedna.jobs.rollouts.progress import Progress, progress_of
+from pysedna.sedna.jobs.rollouts.records import REVISION, Site, annotations_of, read_rollout, read_site, rollout_name
+from pysedna.sedna.jobs.rollouts.site import read_deadline
+
+ROLLED_OUT = "RolledOut"
+_BATCH_SECONDS = 0.25  # the sites of a wave report at about the same time
+
+
+def add_model_controller(manager: Manager, options: JobOptions | None) -> Controller:
+    """Add the controller of Models to a manager, or return that controller if the manager already has it.
+
+    A worker that serves a Model cannot be updated without this controller, so the controllers of such jobs add it too.
+    """
+    name = MODEL.kind.lower()
+    if (found := next((each for each in manager.controllers() if each.name == name), None)) is not None:
+        return found
+    reporter, records = ReferenceReporter(manager, MODEL, options), RecordStore(manager)
+
+    def reconcile(obj: dict[str, Any], context: Context) -> None:
+        seen = Object.from_dict(obj)
+        progress, mistake = _roll_out(seen, records, context)
+        problem = combine([reporter.problem(seen, Input("spec.url", model=seen.name), context), mistake])
+        if problem is None and progress is not None and progress.halt is not None:
+            problem = Problem(ROLLOUT_HALTED, progress.halt_message)
+        reporter.report(seen, problem, context, lambda stored, now: _status(seen, stored, problem, progress, now))
+
+    return manager.reconciler(
+        MODEL,
+        reconcile,
+        name=name,
+        report_status=False,
+        while_paused=reporter.while_paused,
+        watches=[reporter.secrets, records.watch_of_model()],
+        event_delay=lambda key, event: _BATCH_SECONDS if event.new and event.new.kind == REVISION.kind else 0.0,
+    )
+
+
+def _roll_out(seen: Object, records: RecordStore, context: Context) -> tuple[Progress | None, Problem | None]:
+    """Store the next state of a Model's rollout. Return its progress, and what is wrong with the Model's annotations.
+
+    The progress is None if no worker serves the Model.
+    """
+    model, stored, sites = read_model(seen), records.of_model(seen, context), records.sites_of(seen.key)
+    rollout = read_rollout(stored)
+    for name in rollout.tickets.keys() - sites.keys() if rollout is not None else ():
+        sites |= _read_again(ObjectKey(seen.namespace, name), seen.name, context)
+    limit, resume = waves.read_limit(seen.annotations, len(sites)), waves.read_resume(seen.annotations, rollout, sites)
+    mistake = combine(each for each in (limit, resume, read_deadline(seen.annotations)) if isinstance(each, Problem))
+    if isinstance(model, Problem) or (rollout is None and not sites):
+        return None, mistake
+    if rollout is not None and rollout.version != Version.of(model):
+        # With a stale Model, a new leader would start a rollout of an earlier version, and forget the halt.
+        record_store.confirm(context, seen)
+    rollout = waves.decide(
+        rollout,
+        Version.of(model),
+        sites,
+        limit=0 if isinstance(limit, Problem) else limit,
+        resume=None if isinstance(resume, Problem) else resume,
+        now=time.time(),
+    )
+    record_store.save(context, seen, rollout_name(seen), stored, annotations_of(rollout))
+    return progress_of(seen.key, rollout, sites) if sites or rollout.halt else None, mistake
+
+
+def _read_again(record: ObjectKey, model: str, context: Context) -> dict[str, Site]:
+    """Return a site that has a ticket but is not in the cache, unless the API server confirms that the site is gone."""
+    with suppress(NotFoundError):
+        if (site := read_site(context.client.resource(REVISION).get(record))) is not None and site.model == model:
+            return {record.name: site}
+    return {}
+
+
+def _status(
+    seen: Object, stored: Mapping[str, Any], problem: Problem | None, progress: Progress | None, now: str
+) -> StatusChange:
+    change = status(seen, stored, USABLE if problem is None else Readiness(False, problem.reason, problem.message), now)
+    if progress is None:
+        conditions = [condition for condition in change.conditions if condition.get("type") != ROLLED_OUT]
+        return replace(change, fields={"rollout": None}, conditions=conditions)
+    updated, phase = len(progress.updated), progress.phase
+    summary = {
+        "phase": phase,
+        "sites": progress.sites,
+        "updatedSites": updated,
+        "progress": f"{updated}/{progress.sites}",
+    }
+    conditions = set_condition(
+        change.conditions,
+        ROLLED_OUT,
+        phase == "Complete",
+        now=now,
+        reason=phase,
+        message=progress.message,
+        observed_generation=seen.generation,
+    )
+    return replace(change, fields={"rollout": summary}, conditions=conditions)

@@ -1,0 +1,255 @@
+"""Brings everything that a new worker needs to the node before the old worker stops. The only I/O is dry-run requests.
+
+Many workers have to stop before their replacements start, because both would need the same camera, port or GPU. The
+replacement pulls its images and downloads its model when it starts. If that failed after the old worker had stopped, no
+worker would be left to serve requests.
+
+To avoid being left without a worker, a separate *download pod* first does both on each node of the worker. A download
+pod stores the model in the node's model cache, where the replacement finds the model. On a node without a model
+cache, the replacement has to repeat the download, but the download pod has at least shown that the download works.
+
+A download pod is needed even if the replacement has the same Model. The URL may have expired, and the new template may
+have different settings for reaching the server. The old worker is kept during the download even if it is unhealthy,
+because it may recover with its old model, whereas its replacement cannot start at all without the new model.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, NamedTuple, get_args
+
+from informers import Object
+from informers.kinds import DEPLOYMENT, POD
+from informers.objects import failure_message, unix_time
+from pysedna.sedna.jobs.children import deployments, labels
+from pysedna.sedna.jobs.children.download_pods import (
+    download_pod,
+    download_pod_problem,
+    has_downloaded,
+    node_constraints,
+)
+from pysedna.sedna.jobs.children.downloads import Size, download_problem
+from pysedna.sedna.jobs.children.exclusive import lacks_room
+from pysedna.sedna.jobs.children.pod_state import is_active, is_cut_off, is_unaccepted, node_name, pending_message
+from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, REJECTED, Problem, combine
+from pysedna.sedna.jobs.children.references import storage_of
+from pysedna.sedna.jobs.children.storage import Storage
+from pysedna.sedna.jobs.children.workload import Workload
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
+
+RETRY_SECONDS = 60.0  # the wait before a download pod that was rejected or evicted is tried again
+SERVER_RETRY_SECONDS = 10.0  # the wait before a dry run is repeated after an error that says nothing about the pod
+
+DryRun = Callable[[Mapping[str, Any]], Problem | None]
+"""Returns why the API server would not create a pod, or None if it would create the pod.
+
+The reason of the Problem is `REJECTED` only if the server objects to the pod, and not if a webhook fails, for example.
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Preparation:
+    """How far the nodes of a worker are prepared for the worker's successor.
+
+    :param pods: the desired download pods, by name.
+    :param problem: why the old worker must not be stopped yet, or None if it may be stopped.
+    :param retry_after: the seconds until a failed download pod, or a failed dry run, is tried again.
+    """
+
+    pods: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    problem: Problem | None = None
+    retry_after: float | None = None
+
+
+def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> tuple[JobSnapshot, Preparation]:
+    """Return the snapshot, with the node's model cache disabled if the API server rejects pods that mount the cache.
+
+    The cache is a hostPath volume, which Pod Security and other policies forbid in many namespaces. To find out whether
+    the cache is forbidden, we send two dry-run requests to create a pod, one with the cache and one without. The cache
+    counts as forbidden if the first pod is rejected, and the second pod is accepted or rejected with another message.
+    The cause of a rejection, such as a used-up quota, may end between the two requests. So the first request is
+    repeated, and must be rejected again.
+
+    In all other cases of an error, for example if an admission webhook is down, we cannot tell whether the cache is
+    forbidden. New workers then get the cache, and after an error of the server, existing workers are not replaced. No
+    event tells us when the webhook is back, so the second result then says when to ask again.
+    """
+    found = snapshot.references
+    private = replace(found, downloader=replace(found.downloader, namespace=None))
+    for workload, storage in _downloading(snapshot):
+        other = storage_of(workload.worker.inputs, private)
+        if other != storage and not isinstance(other, Problem) and not _is_settled(workload, snapshot):
+            # The dry run needs a pod name that is not taken. A download pod's name is derived from the spec hash, and
+            # an empty hash gives a name that no real pod has.
+            probe = replace(workload, spec_hash="")
+            with_cache, without_cache = (download_pod(snapshot.job, probe, each, "") for each in (storage, other))
+            if (answer := dry_run(with_cache)) is None:
+                break
+            if answer.reason == REJECTED and _is_cache_at_fault(answer, dry_run, with_cache, without_cache):
+                return replace(snapshot, references=private), Preparation()
+            problem = Problem(answer.reason, f"cannot check a new pod, so the old worker is kept: {answer.message}")
+            return snapshot, Preparation({}, None if answer.reason == REJECTED else problem, _retry_seconds(answer))
+    return snapshot, Preparation()
+
+
+def _is_cache_at_fault(
+    rejection: Problem, dry_run: DryRun, with_cache: Mapping[str, Any], without_cache: Mapping[str, Any]
+) -> bool:
+    if (control := dry_run(without_cache)) is None:
+        return (again := dry_run(with_cache)) is not None and again.reason == REJECTED
+    # A message may have a request ID, so two different messages mean something only if the first message repeats.
+    return control.reason == REJECTED and control != rejection and dry_run(with_cache) == rejection
+
+
+def prepare(successor: Workload, snapshot: JobSnapshot, dry_run: DryRun, *, run: int) -> Preparation:
+    """Return the download pods for the successor of a worker, and what they have achieved.
+
+    A rolling update needs no download pod, because it stops the old pods only when the new pods are ready.
+
+    :param run: a new value repeats the download.
+    """
+    if isinstance(storage := successor.storage(snapshot.references), Problem):
+        return Preparation(problem=storage)
+    if not _stops_old_worker(successor, snapshot):
+        return Preparation()
+    steps = [_step(successor, storage, node, snapshot, dry_run, run) for node in _nodes(successor, snapshot)]
+    retry_after = min((step.retry_after for step in steps if step.retry_after is not None), default=None)
+    return Preparation(_pods(steps), _hold_reason(steps), retry_after)
+
+
+def sign_of_life(workload: Workload, snapshot: JobSnapshot, dry_run: DryRun) -> Preparation | None:
+    """Return the pods, without any download, that the worker's nodes have yet to accept, or None if they have done so.
+
+    If the API server rejects such a pod, the node cannot be asked, and counts as alive.
+    """
+    steps = [_step(workload, Storage(), node, snapshot, dry_run, "alive") for node in _nodes(workload, snapshot)]
+    pods, stored = _pods(steps), snapshot.observed.download_pods
+    is_open = any(name not in stored or stored[name].deletion_timestamp or is_unaccepted(stored[name]) for name in pods)
+    return Preparation(pods) if is_open else None
+
+
+def is_stuck(workload: Workload, snapshot: JobSnapshot) -> bool:
+    """Return whether the rolling update to a workload's template has no room for a new pod beside the old pods.
+
+    The module `desired_children` then switches the Deployment to the strategy Recreate, which stops the old pods.
+    """
+    live, kind = snapshot.observed.of(DEPLOYMENT).get(workload.name), snapshot.job.kind
+    if live is None or deployments.is_recreated(live) or deployments.template_hash(live, kind) != workload.spec_hash:
+        return False
+    pods = snapshot.observed.pods_of(workload, snapshot.job)
+    new = [pod for pod in pods if labels.spec_hash_of(pod, kind) == workload.spec_hash]
+    return any(map(lacks_room, new)) and any(is_active(pod) and pod not in new for pod in pods)
+
+
+class _Step(NamedTuple):
+    """The state of a download pod on one node.
+
+    `pod` is the desired download pod. `wait` says why the old worker must not be replaced yet, and `summary` says so in
+    general terms. `retry_after` is the number of seconds until a failed download is tried again.
+    """
+
+    pod: Mapping[str, Any] | None
+    wait: Problem | None = None
+    retry_after: float | None = None
+    summary: str = "the node cannot be prepared for the new worker"
+
+
+def _step(
+    workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot, dry_run: DryRun, run: object
+) -> _Step:
+    manifest = download_pod(snapshot.job, workload, storage, node, size="zero", run=run)
+    name, observed = manifest["metadata"]["name"], snapshot.observed
+    doing = "the new model is being downloaded" if storage.init_containers else "the node is being prepared"
+    downloading = Problem(DOWNLOADING, f"see the {'log' if storage.init_containers else 'events'} of pod {name}")
+    if (pod := observed.download_pods.get(name)) is None:
+        for size in get_args(Size):  # a LimitRange may reject small requests
+            manifest = download_pod(snapshot.job, workload, storage, node, size=size, run=run)
+            if (error := dry_run(manifest)) is None:
+                return _Step(manifest, downloading, summary=doing)
+            if error.reason != REJECTED:
+                break
+        assert error is not None
+        return _Step(None, Problem(error.reason, f"cannot create Pod {name}: {error.message}"), _retry_seconds(error))
+    if has_downloaded(pod):
+        return _Step(pod)
+    if pod.uid in observed.ended:
+        failed = Problem(DOWNLOAD_FAILED, f"{failure_message(pod)}; it is replaced after {RETRY_SECONDS:g} s")
+        left = observed.ended[pod.uid] + RETRY_SECONDS - unix_time(snapshot.now, 0.0)
+        # Keep the failed pod until RETRY_SECONDS have passed. Then leave the pod out of the desired children, so that
+        # it is deleted. The deletion event triggers another reconcile, which creates the pod again.
+        return _Step(pod, failed, left) if left > 0 else _Step(None, failed)
+    if (problem := download_pod_problem(pod)) is None:
+        return _Step(pod, Problem(DOWNLOADING, pending_message(pod) or downloading.message), summary=doing)
+    return (
+        _Step(pod, problem, summary="the new model cannot be downloaded")
+        if download_problem(pod)
+        else _Step(pod, problem)
+    )
+
+
+def _pods(steps: Sequence[_Step]) -> dict[str, Mapping[str, Any]]:
+    return {step.pod["metadata"]["name"]: step.pod for step in steps if step.pod is not None}
+
+
+def _retry_seconds(error: Problem) -> float:
+    return RETRY_SECONDS if error.reason == REJECTED else SERVER_RETRY_SECONDS
+
+
+def _hold_reason(steps: Sequence[_Step]) -> Problem | None:
+    # Put failed downloads before running downloads, because `combine` merges the problems into a single problem that
+    # has the reason of the first problem in the list.
+    waiting = sorted(
+        (step for step in steps if step.wait), key=lambda step: bool(step.wait and step.wait.reason == DOWNLOADING)
+    )
+    if (problem := combine(step.wait for step in waiting)) is None:
+        return None
+    return Problem(problem.reason, f"{waiting[0].summary}, so the old worker is kept: {problem.message}")
+
+
+def _downloading(snapshot: JobSnapshot) -> Iterator[tuple[Workload, Storage]]:
+    """Yield each workload that downloads something before it starts, together with its Storage."""
+    for workload in snapshot.workloads:
+        if any(input_.download for input_ in workload.worker.inputs):
+            storage = storage_of(workload.worker.inputs, snapshot.references)
+            if not isinstance(storage, Problem) and storage.init_containers:
+                yield workload, storage
+
+
+def _is_settled(workload: Workload, snapshot: JobSnapshot) -> bool:
+    live, kind = snapshot.observed.of(workload.kind).get(workload.name), snapshot.job.kind
+    if live is None:
+        return False
+    if workload.kind == POD:
+        return labels.spec_hash_of(live, kind) == workload.spec_hash and not _has_failed(live)
+    return deployments.template_hash(live, kind) == workload.spec_hash and deployments.is_available(live)
+
+
+def _has_failed(pod: Object) -> bool:
+    return (pod.get("status") or {}).get("phase") == "Failed"
+
+
+def _stops_old_worker(successor: Workload, snapshot: JobSnapshot) -> bool:
+    """Return whether the update to a worker's successor would stop old pods without waiting for the new pods."""
+    live = snapshot.observed.of(DEPLOYMENT).get(successor.name)
+    if successor.kind == POD:
+        return True
+    if live is None or not deployments.replicas(live):  # the worker may have an adopted pod without a Deployment
+        adopted = snapshot.observed.adopted_pods(successor, snapshot.job)
+        return successor.is_recreated(snapshot.job) and any(map(is_active, adopted))
+    replicas = deployments.replicas(live) if successor.worker.replicas is None else successor.worker.replicas
+    stops_first = successor.is_recreated(snapshot.job) or deployments.max_unavailable(live, replicas) > 0
+    return replicas > 0 and (stops_first or is_stuck(successor, snapshot))
+
+
+def _nodes(workload: Workload, snapshot: JobSnapshot) -> list[str]:
+    """Return the nodes on which a worker's new pods will probably run, or [""] if the scheduler has yet to choose.
+
+    The scheduler chooses no unreachable node, so the other nodes do not wait for a download there.
+    """
+    spec = workload.template["spec"]
+    if spec.get("nodeName"):
+        return [str(spec["nodeName"])]
+    pods = [pod for pod in snapshot.observed.pods_of(workload, snapshot.job) if is_active(pod) and not is_cut_off(pod)]
+    staying = {node_name(pod) for pod in pods if node_constraints(pod.to_dict()["spec"]) == node_constraints(spec)}
+    return sorted(staying - {""}) or [""]

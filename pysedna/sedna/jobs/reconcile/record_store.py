@@ -1,0 +1,128 @@
+"""Reads and writes the ControllerRevisions that hold the records of rollouts (see `rollouts.records`).
+
+Each write requires the resourceVersion that the reconcile has read. So a reconcile that has decided on a stale record
+is cancelled before it changes a worker.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+
+from informers import AlreadyExistsError, ConflictError, Event, GroupVersionKind, NotFoundError, Object, ObjectKey
+from pysedna.controller import Cancelled, Context, Manager, Watch, owner_reference, owners
+from pysedna.sedna.api.common import MODEL
+from pysedna.sedna.jobs.rollouts.records import RECORD, REVISION, Site, read_rollout, read_site, rollout_name
+
+_BY_OWNER, _BY_MODEL = "records-by-owner", "sites-by-model"
+
+
+class RecordStore:
+    """The cached records of a manager. All instances for one manager share a cache."""
+
+    def __init__(self, manager: Manager) -> None:
+        cache = manager.informers.informer(REVISION, label_selector=RECORD)
+        if _BY_OWNER not in cache.lister.index_names():
+            cache.add_index(_BY_OWNER, lambda record: [record.controller.uid] if record.controller else [])
+            cache.add_index(_BY_MODEL, lambda record: [*map(str, _model_of(record))])
+        manager.permit(REVISION, "get", "create", "patch", "delete")
+        self._lister = cache.lister
+
+    def of_job(self, job: Object, context: Context) -> dict[str, Object]:
+        """Return the records of a job's sites, by name."""
+        return {record.name: record for record in context.lister(REVISION).by_index(_BY_OWNER, job.uid)}
+
+    def of_model(self, model: Object, context: Context) -> Object | None:
+        """Return the record of a Model's rollout, or None if there is none."""
+        return context.lister(REVISION).get(ObjectKey(model.namespace, rollout_name(model)))
+
+    def sites_of(self, model: ObjectKey) -> dict[str, Site]:
+        """Return the sites that use a Model, by the names of their records."""
+        return {each.name: site for each in self._lister.by_index(_BY_MODEL, str(model)) if (site := read_site(each))}
+
+    def watches_of_job(self, kind: GroupVersionKind) -> list[Watch]:
+        """Return the watches that reconcile a job when one of its records, or the rollout of its Model, changes.
+
+        A rollout changes with each site, so most changes reconcile only the jobs that have a new ticket.
+        """
+        jobs_of = owners(kind)
+
+        def with_new_ticket(record: Object) -> Iterator[ObjectKey]:
+            rollout = read_rollout(record) if _is_rollout(record) else None
+            for name, ticket in rollout.tickets.items() if rollout is not None else ():
+                stored = self._lister.get(ObjectKey(record.namespace, name))
+                site = read_site(stored)
+                if stored and site and site.answered < ticket.number and site.checking_since is None:
+                    yield from jobs_of(stored)
+
+        def with_model(record: Object) -> Iterator[ObjectKey]:
+            for model in owners(MODEL)(record):
+                for stored in self._lister.by_index(_BY_MODEL, str(model)):
+                    yield from jobs_of(stored)
+
+        return [
+            Watch(REVISION, lambda record: [*jobs_of(record), *with_new_ticket(record)], labels=RECORD),
+            Watch(REVISION, with_model, [_concerns_all_sites], labels=RECORD),
+        ]
+
+    def watch_of_model(self) -> Watch:
+        """Return the watch that reconciles a Model when its record, or the record of one of its sites, changes."""
+        return Watch(REVISION, lambda record: [*owners(MODEL)(record), *_model_of(record)], labels=RECORD)
+
+
+def save(
+    context: Context, owner: Object, name: str, stored: Object | None, annotations: Mapping[str, str | None]
+) -> bool:
+    """Create or update a record, unless it already has the annotations. Return whether the record was written.
+
+    :param stored: the record as the reconcile has read it, or None if there was none.
+    :raises Cancelled: the record has changed on the server.
+    """
+    resource = context.client.resource(REVISION)
+    changed = {
+        key: value for key, value in annotations.items() if stored is None or stored.annotations.get(key) != value
+    }
+    references = [owner_reference(owner, block_owner_deletion=False)]
+    with _unless_stale():
+        if stored is None:
+            labels = {RECORD: "rollout" if owner.kind == MODEL.kind else "site"}
+            given = {key: value for key, value in changed.items() if value is not None}
+            metadata = {"name": name, "namespace": owner.namespace, "labels": labels, "annotations": given}
+            resource.create({"metadata": {**metadata, "ownerReferences": references}, "data": {}, "revision": 1})
+        elif changed:
+            patch = {"metadata": {"resourceVersion": stored.resource_version, "annotations": changed}}
+            resource.patch(stored.key, patch)
+    return bool(changed)
+
+
+def confirm(context: Context, stored: Object) -> None:
+    """Raise Cancelled unless a cached object is the latest version of that object."""
+    with _unless_stale():
+        live = context.client.resource(stored.api_version, stored.kind).get(stored.key)
+    if live.resource_version != stored.resource_version:
+        raise Cancelled(f"{stored.kind} {stored.name} has changed")
+
+
+@contextmanager
+def _unless_stale() -> Iterator[None]:
+    try:
+        yield
+    except (AlreadyExistsError, ConflictError, NotFoundError):
+        raise Cancelled("a record of a rollout has changed") from None
+
+
+def _is_rollout(record: Object) -> bool:
+    return record.labels.get(RECORD) == "rollout"
+
+
+def _model_of(record: Object) -> list[ObjectKey]:
+    site = None if _is_rollout(record) else read_site(record)
+    return [ObjectKey(record.namespace, site.model)] if site is not None and site.model else []
+
+
+def _concerns_all_sites(event: Event) -> bool:
+    def summary(record: Object | None) -> object:
+        rollout = read_rollout(record) if record is not None and _is_rollout(record) else None
+        return None if rollout is None else (rollout.attempt, rollout.halt)
+
+    return summary(event.old) != summary(event.new)

@@ -1,0 +1,153 @@
+"""Reads from pods and Deployments whether a site serves, and whether a template on trial works. Does no I/O.
+
+A manager that is limited to some namespaces may not read Nodes. So a node counts as offline if its pods show it: the
+node controller has marked a running pod as not ready, an old pod does not finish terminating, or a new pod is not
+accepted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from informers import Object
+from informers.kinds import DEPLOYMENT, POD
+from informers.objects import failure_message
+from pysedna.controller import is_paused
+from pysedna.sedna.jobs.children import deployments, labels
+from pysedna.sedna.jobs.children.download_pods import name_prefix
+from pysedna.sedna.jobs.children.exclusive import mappings_in
+from pysedna.sedna.jobs.children.pod_state import (
+    PodState,
+    is_active,
+    is_admitted,
+    is_cut_off,
+    is_ready,
+    may_run,
+    node_name,
+    pending_message,
+    pod_problem,
+    pod_state,
+    restarts,
+)
+from pysedna.sedna.jobs.children.workload import Workload
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
+from pysedna.sedna.jobs.rollouts.records import State
+from pysedna.sedna.jobs.rollouts.site import Phase
+
+ACCEPT_SECONDS = 30.0  # how long a reachable kubelet may take to accept a new pod
+
+
+class Health(NamedTuple):
+    """The fields of `rollouts.site.Worker` that depend on pods."""
+
+    state: State
+    phase: Phase
+    cause: str
+    pods: str
+    has_probe: bool
+
+
+def live_hash(workload: Workload, snapshot: JobSnapshot) -> str | None:
+    """Return the spec hash of a worker's Deployment or bare pod, or None if the worker has to be created."""
+    observed, job = snapshot.observed, snapshot.job
+    if (deployment := observed.of(DEPLOYMENT).get(workload.name)) is not None:
+        return deployments.template_hash(deployment, job.kind) if deployment.deletion_timestamp is None else None
+    if workload.kind == POD:
+        pods = [
+            pod
+            for pod in observed.pods_of(workload, job)
+            if pod_state(pod) not in (PodState.STOPPING, PodState.EVICTED)
+        ]
+    else:
+        pods = [*filter(is_active, observed.adopted_pods(workload, job))]
+    return next((labels.spec_hash_of(pod, job.kind) for pod in pods), None)
+
+
+def health(workload: Workload, snapshot: JobSnapshot, spec_hash: str | None, *, was_offline: bool) -> Health:
+    """Return the state of a site, and of the site's pods that have `spec_hash`.
+
+    :param was_offline: whether the site's record says so. The time for which a pod has not been accepted is lost when
+        the manager restarts, and the site should not appear to have returned.
+    """
+    observed, kind = snapshot.observed, snapshot.job.kind
+    deployment, pods = observed.of(DEPLOYMENT).get(workload.name), observed.pods_of(workload, snapshot.job)
+    # The pods of a Deployment that was adopted from Sedna's Global Manager have no spec hash.
+    adopted = deployment.annotations.get(labels.ADOPTED) if deployment is not None else None
+    own = [pod for pod in pods if (labels.spec_hash_of(pod, kind) or adopted) == spec_hash]
+    active = [*filter(is_active, own)]
+    phase: Phase = "starting"
+    if active and all(map(is_ready, active)) and (deployment is None or deployments.is_available(deployment)):
+        phase, cause = "ready", ""
+    elif cause := _error(replace(workload, spec_hash=spec_hash or ""), own, snapshot):
+        phase = "failing"
+    else:
+        cause = next(filter(None, map(_wait, active)), "")
+        stops_first = deployment is None or deployments.is_recreated(deployment)
+        old = [*pods, *observed.earlier, *observed.stopping_beside(workload, snapshot.job)]
+        phase = "stopping" if not active and stops_first and any(map(may_run, old)) else phase
+
+    state: State = "Failing" if phase == "failing" else "Starting"
+    if deployment is not None and _is_idle(deployment):
+        state = "Paused"
+    elif _is_offline(workload, pods, snapshot, 0.0 if was_offline else ACCEPT_SECONDS):
+        state = "Offline"
+    elif any(map(is_ready, pods)):
+        state = "Serving"
+    identity = labels.spec_hash([[pod.uid, restarts(pod)] for pod in active]) if phase == "ready" else ""
+    return Health(state, phase, cause, identity, phase == "ready" and all(map(_has_probes, active)))
+
+
+def requeue_after(snapshot: JobSnapshot) -> float | None:
+    """Return the seconds until a node counts as offline for not accepting a pod, or None if no pod waits for that."""
+    waits = (ACCEPT_SECONDS - seconds for seconds in snapshot.observed.unaccepted.values())
+    return min((left for left in waits if left > 0), default=None)
+
+
+def _error(workload: Workload, pods: Sequence[Object], snapshot: JobSnapshot) -> str:
+    """Return the error that keeps the pods of one template from running, or "" if the pods may only need more time.
+
+    A pod that cannot be scheduled is no error, because a cluster autoscaler may be adding a node.
+    """
+    observed = snapshot.observed
+    problems = [pod_problem(pod) for pod in pods if is_admitted(pod)]
+    if not any(map(is_admitted, pods)):
+        problems.append(observed.evictions.problem(workload))
+    if (deployment := observed.of(DEPLOYMENT).get(workload.name)) is not None:
+        stuck = deployments.rollout_problem(deployment)
+        problems.append(stuck if stuck is not None and stuck.reason == "FailedCreate" else None)
+    elif ended := [pod for pod in pods if pod_state(pod) in (PodState.FAILED, PodState.SUCCEEDED)]:
+        return failure_message(ended[0])
+    elif not pods:
+        problems.append(observed.rejections.get(workload.name))
+    return next((problem.message for problem in problems if problem is not None), "")
+
+
+def _wait(pod: Object) -> str:
+    if (problem := pod_problem(pod)) is not None:
+        return problem.message
+    if pod_state(pod) is PodState.RUNNING:
+        return "" if is_ready(pod) else f"pod {pod.name} runs, but is not ready"
+    return pending_message(pod) or f"the containers of pod {pod.name} have not started"
+
+
+def _is_idle(deployment: Object) -> bool:
+    is_scaled_to_zero = deployments.replicas(deployment) == 0 and not deployments.is_held(deployment)
+    return is_scaled_to_zero or is_paused(deployment) or bool(deployment["spec"].get("paused"))
+
+
+def _is_offline(workload: Workload, pods: Sequence[Object], snapshot: JobSnapshot, patience: float) -> bool:
+    observed, kind = snapshot.observed, snapshot.job.kind
+    downloads = [pod for name, pod in observed.download_pods.items() if name.startswith(name_prefix(workload))]
+    active = [*filter(is_active, pods)]
+    silent = {node_name(pod) for pod in active if is_cut_off(pod)}
+    silent |= {node_name(pod) for pod in (*active, *downloads) if observed.unaccepted.get(pod.uid, -1.0) >= patience}
+    if nodes := {node_name(pod) for pod in active} - {""}:
+        return nodes <= silent
+    return any(labels.slot_of(pod.labels, kind) == workload.slot and may_run(pod) for pod in observed.lost)
+
+
+def _has_probes(pod: Object) -> bool:
+    containers = mappings_in(pod.to_dict()["spec"], "containers")
+    return all(container.get("readinessProbe") or container.get("startupProbe") for container in containers)
