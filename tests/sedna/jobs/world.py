@@ -328,6 +328,10 @@ class HandManager:
                 pass
         return bool(due)
 
+    def run_next(self) -> bool:
+        """Move the clock to the earliest key, and run the keys that are due then. True if there were any."""
+        return bool(self.queue) and self.run_due(within=min(self.queue.values()) - self.clock.now() + 1e-9)
+
     def kill(self) -> None:
         if getattr(self, "running", None) is not None:
             assert self.running is not None
@@ -408,14 +412,15 @@ class Turn:
 def settle(cluster: Cluster, *managers: HandManager, kubelets: bool = True) -> None:
     """Let everything happen that is due, until nothing is. Raises if the world does not converge.
 
-    Without `kubelets`, the clock does not jump to a reconcile that is further away than the batch period, because the
-    manager would take the terminating pods for lost.
+    The clock jumps to a reconcile that is further away than the batch period only when nothing else can happen, because
+    a deadline would otherwise pass before the kubelets have had their turn. Without `kubelets`, the clock never jumps
+    that far, because the manager would take the terminating pods for lost.
     """
-    for _ in range(100):
+    for _ in range(200):
         moved = [cluster.collect(), cluster.run_deployments(), kubelets and cluster.run_kubelets()]
         for manager in managers:
-            moved += [manager.pull_all(), manager.drain() if kubelets else manager.run_due(within=BATCH_PERIOD)]
-        if not any(moved):
+            moved += [manager.pull_all(), manager.run_due(within=BATCH_PERIOD)]
+        if not any(moved) and not (kubelets and any(manager.run_next() for manager in managers)):
             return
     raise AssertionError("the world does not converge")
 
