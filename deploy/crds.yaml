@@ -184,6 +184,12 @@ spec:
     - name: Reason
       type: string
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
+    - name: Sites
+      type: string
+      jsonPath: .status.rollout.progress
+    - name: Rollout
+      type: string
+      jsonPath: .status.rollout.phase
     - name: URL
       type: string
       jsonPath: .spec.url
@@ -224,8 +230,8 @@ spec:
             - url
             - format
           status:
-            description: The metrics that training and evaluation have reported, and
-              whether jobs can use the model.
+            description: The metrics that training and evaluation have reported, whether
+              jobs can use the model, and its rollout.
             type: object
             properties:
               updateTime:
@@ -283,6 +289,34 @@ spec:
                   required:
                   - type
                   - status
+              rollout:
+                description: How many of the workers that serve the model have its
+                  current version. `progress` is a text such as "3/8".
+                type: object
+                properties:
+                  phase:
+                    enum:
+                    - Complete
+                    - Halted
+                    - Running
+                    type: string
+                  sites:
+                    type: integer
+                    minimum: 0
+                    maximum: 2147483647
+                    format: int32
+                  updatedSites:
+                    type: integer
+                    minimum: 0
+                    maximum: 2147483647
+                    format: int32
+                  progress:
+                    type: string
+                required:
+                - phase
+                - sites
+                - updatedSites
+                - progress
           apiVersion:
             type: string
           kind:

@@ -62,6 +62,7 @@ rules:
 - apiGroups:
   - apps
   resources:
+  - controllerrevisions
   - deployments
   verbs:
   - get
