@@ -122,6 +122,8 @@ class _SiteView:
         self._stored = observed.records.get(self._name)
         self._saved: Mapping[str, Any] | None = read_template(self._stored)
         site = read_site(self._stored) or Site(kind=job.kind, name=job.name, worker=worker.type)
+        if self._is_renumbered():
+            self._live, self._saved, site = None, None, msgspec.structs.replace(site, trial=None, failure=None)
         good = site.good if self._saved is not None else None
         self._site = msgspec.structs.replace(site, model=worker.model, node=given.node, good=good)
         self._rollout = observed.rollouts.get(worker.model)
@@ -189,6 +191,17 @@ class _SiteView:
             download_pods={name: pod for step in steps for name, pod in step.pods.items()},
             requeue_after=min((wait for wait in waits if wait is not None), default=None),
         )
+
+    def _is_renumbered(self) -> bool:
+        """Return whether the live worker belongs to another entry of the job's list of workers by now.
+
+        When a user removes an entry, the later entries move up. The old worker is then no predecessor of the new
+        worker, and keeping it or going back to it would leave two workers at the same camera.
+        """
+        if self._given.worker.index is None or self._deployment is None or self._live == self._given.spec_hash:
+            return False
+        has_moved = pinned_node(self._deployment.to_dict()["spec"]["template"]["spec"]) != self._given.node
+        return has_moved or any(other.spec_hash == self._live for other in self._snapshot.workloads)
 
     def _worker(self) -> rules.Worker:
         site, live = self._site, self._live
