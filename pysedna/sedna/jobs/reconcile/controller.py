@@ -176,8 +176,7 @@ class JobReconciler(Generic[S]):
         self._failed: dict[ObjectKey, _Failure] = {}
         self._backoff = ItemExponentialFailureRateLimiter[ObjectKey](1.0, _RETRY_SECONDS, clock=manager.clock)
         self._clock = manager.clock
-        # The times in the records of rollouts must mean the same to the next manager, and must not jump in this one.
-        self._epoch = time.time() - manager.clock.now()
+        self._epoch: float | None = None
 
     def reconcile(self, obj: dict[str, Any], context: Context) -> Result | None:
         """Bring one job closer to what its spec asks for."""
@@ -340,8 +339,7 @@ class JobReconciler(Generic[S]):
         snapshot, unchecked = preparation.with_admitted_cache(snapshot, dry_run)
         chosen, unsaved = snapshot, []
         if self.records is not None:
-            now = self._epoch + self._clock.now()
-            chosen = rollouts.with_rollout(snapshot, dry_run, unchecked.problem, now)
+            chosen = rollouts.with_rollout(snapshot, dry_run, unchecked.problem, self._steady_time())
         for record in chosen.replacements.records:
             try:
                 _save(context, job, record)
@@ -355,6 +353,12 @@ class JobReconciler(Generic[S]):
         waits = [chosen.replacements.requeue_after, unchecked.retry_after]
         wait = min((wait for wait in waits if wait is not None), default=None)
         return replace(chosen, replacements=replace(chosen.replacements, requeue_after=wait)), unsaved
+
+    def _steady_time(self) -> float:
+        """Return the Unix time for the records of sites, which the next manager can use too. This time never jumps."""
+        if self._epoch is None:
+            self._epoch = time.time() - self._clock.now()
+        return self._epoch + self._clock.now()
 
     def _pause_sites(self, job: Object, context: Context) -> None:
         """Record that the workers of a paused or invalid job cannot be replaced, so that no rollout waits for them."""
