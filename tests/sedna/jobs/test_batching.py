@@ -45,7 +45,7 @@ def test_five_workers_that_start_in_turn_cost_two_status_writes_and_one_event(
     for manifest in (make.model("model"), *(make.dataset(f"data-{index}") for index in range(workers))):
         cluster.create(manifest)
     manager = world.HandManager(cluster, [partial(add_job_controller, kind=JOB_KINDS[kind])], recorder=recorder)
-    manager.fault = lambda verb, of, key: requests.update([verb])
+    manager.fault = lambda verb, of, key: requests.update([verb] * (of[1] not in ("ControllerRevision", "Model")))
     metadata, spec = {"name": "job", "namespace": "ns"}, make.spec_of(kind, workers=workers)
     cluster.create({"apiVersion": world.SEDNA, "kind": kind, "metadata": metadata, "spec": spec})
     react(manager)

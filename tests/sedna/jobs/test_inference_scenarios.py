@@ -225,7 +225,7 @@ def test_an_edited_model_rolls_out_the_worker_that_serves_it(running: Scene) -> 
     running.cluster.patch(world.MODEL, "little", {"spec": {"url": "/models/v2.pb"}})
     running.cluster.patch(world.MODEL, "big", {"metadata": {"labels": {"a": "b"}}})
     running.work()
-    assert running.condition("Running")["status"] == "False"
+    assert (running.condition("Running")["status"], running.condition("Pending")["reason"]) == ("True", "Downloading")
     running.settle()
     assert "/home/data/models/v2.pb" in str(running.deployments()[EDGE]["spec"]["template"])
     assert running.deployments()[CLOUD] == before[CLOUD]

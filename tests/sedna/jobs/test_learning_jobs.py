@@ -90,7 +90,7 @@ def test_environments_are_the_contract(learning_scene: NewScene, kind: str) -> N
     seen: dict[str, dict[str, str]] = {}
 
     def round_is_complete() -> bool:
-        seen.update({name: scene.environment(name) for name in scene.pods() if name not in seen})
+        seen.update({name: scene.environment(name) for name in scene.pods().keys() - seen if "download" not in name})
         return scene.rounds() == 1 and "a-inference-0" in seen
 
     scene.until(round_is_complete)

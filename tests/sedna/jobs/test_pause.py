@@ -40,7 +40,7 @@ def test_a_paused_service_does_not_claim_to_run(scene: FederatedScene) -> None:
     scene.cluster.create({"apiVersion": JI[0], "kind": JI[1], "metadata": metadata, "spec": make.spec_of(JI[1])})
     for patch, expected in ((PAUSE, "Unknown"), (RELEASE, "False")):
         scene.cluster.patch(JI, "a", patch)
-        reconcile_once(joint_inference.setup, scene.cluster.api, "ns/a")
+        reconcile_once(joint_inference.setup, scene.cluster.api, "ns/a", name="jointinferenceservice")
         conditions = scene.cluster.all(JI)[0]["status"]["conditions"]
         assert {each["type"]: each["status"] for each in conditions}["Running"] == expected
     assert "Paused" not in str(conditions)

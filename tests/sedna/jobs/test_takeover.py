@@ -215,6 +215,8 @@ def test_adopted_pods_are_replaced_like_the_pods_of_a_deployment() -> None:
     switch = Switch(JOINT, "0.6")
     switch.edit("64")
     switch.settle(kubelets=False)
+    switch.cluster.run_kubelets(only=lambda name: "-download-" in name)
+    switch.settle(kubelets=False)
     states = {
         type: sorted((pod["status"]["phase"], "deletionTimestamp" in pod["metadata"]) for pod in switch.workers(type))
         for type in ("cloud", "edge")

@@ -18,7 +18,7 @@ from informers.errors import (
     TooManyRequestsError,
 )
 from pysedna.sedna.jobs import feature_extraction, incremental_learning, joint_inference, video_analytics
-from pysedna.sedna.jobs.reconcile import rollouts
+from pysedna.sedna.jobs.reconcile import preparation
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 
@@ -144,12 +144,12 @@ def test_a_rolling_update_needs_no_download_ahead_unless_its_node_has_no_room() 
     assert strategy() == "Recreate"
 
 
-@pytest.mark.parametrize(("url", "downloads"), [(OLD, 1), ("https://host/m.pb", 1), ("/models/m.pb", 0)])
-def test_another_template_waits_for_the_download_of_the_same_model(url: str, downloads: int) -> None:
+@pytest.mark.parametrize("url", [OLD, "https://host/m.pb", "/models/m.pb"])
+def test_another_template_waits_for_a_download_pod_even_with_the_same_model(url: str) -> None:
     scene = Scene("JointInferenceService", url)
     scene.cluster.patch(scene.kind, "job", {"spec": {"edgeWorker": {"hardExampleMining": {"name": "other"}}}})
     scene.work()
-    assert len(scene.downloads()) == downloads
+    assert len(scene.downloads()) == 1
 
 
 def test_the_status_says_why_a_download_fails_also_during_its_retries_and_until_the_model_is_corrected() -> None:
@@ -175,7 +175,7 @@ def test_a_download_pod_that_the_kubelet_has_ended_is_replaced(monkeypatch: pyte
     ((name, first),) = scene.downloads().items()
     scene.set_status(name, phase="Failed", reason="Evicted")
     assert "Evicted" in scene.status()["message"]
-    monkeypatch.setattr(rollouts, "RETRY_SECONDS", 0)
+    monkeypatch.setattr(preparation, "RETRY_SECONDS", 0)
     scene.manager.clock.advance(60)
     scene.work()
     assert scene.downloads()[name]["metadata"]["uid"] != first["metadata"]["uid"]
@@ -206,7 +206,7 @@ def test_a_download_pod_fits_beside_the_old_worker() -> None:
     (spec,) = (pod["spec"] for pod in scene.downloads().values())
     assert (spec["nodeName"], spec["serviceAccountName"]) == ("gpu-1", "reader")
     assert not any(word in str(spec) for word in ("hostPort", "nvidia", "claimName"))
-    small = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"cpu": "1", "memory": "64Mi"}}
+    small = {"requests": {"cpu": "0", "memory": "0"}, "limits": {"cpu": "1", "memory": "64Mi"}}
     assert [container["resources"] for container in spec["initContainers"] + spec["containers"]] == [small] * 2
 
 
@@ -221,15 +221,21 @@ def test_another_edit_during_a_stalled_rolling_update_does_not_stop_the_last_goo
     assert scene.downloads()
 
 
-@pytest.mark.parametrize(("rejected", "expected"), [(b"128Mi", "Downloading"), (b"Mi", "WorkerRejected")])
-def test_a_download_pod_has_the_resources_of_the_worker_if_smaller_ones_are_rejected(
-    monkeypatch: pytest.MonkeyPatch, rejected: bytes, expected: str
+@pytest.mark.parametrize(
+    ("rejected", "requests"),
+    [([], ["0"]), ([b'"memory":"0"'], ["128Mi"]), ([b'"memory":"0"', b"128Mi"], ["512Mi"]), ([b"Mi"], [])],
+)
+def test_a_download_pod_has_the_smallest_requests_that_the_server_accepts(
+    monkeypatch: pytest.MonkeyPatch, rejected: list[bytes], requests: list[str]
 ) -> None:
     worker = make.container(resources={"limits": {"memory": "512Mi"}})
     scene = Scene("FeatureExtractionService", template=make.template(containers=[worker], hostNetwork=True))
-    scene.reject_pods(monkeypatch, rejected)
+    for text in rejected:
+        scene.reject_pods(monkeypatch, text)
     scene.edit("model", url=NEW)
-    assert (scene.status()["reason"], len(scene.downloads())) == (expected, expected == "Downloading")
+    downloads = [pod["spec"]["initContainers"][0] for pod in scene.downloads().values()]
+    assert [download["resources"]["requests"]["memory"] for download in downloads] == requests
+    assert scene.status()["reason"] == ("Downloading" if requests else "WorkerRejected")
 
 
 @pytest.mark.parametrize("error", [TooManyRequestsError, ServiceUnavailableError, ServerTimeoutError])
@@ -244,7 +250,7 @@ def test_a_dry_run_that_a_busy_server_does_not_answer_is_no_rejection(
         scene.manager.pull_all()
         scene.manager.drain()
     assert (scene.status()["reason"], scene.urls(EDGE)) == ("ServerError", {OLD})
-    scene.manager.clock.advance(rollouts.SERVER_RETRY_SECONDS)
+    scene.manager.clock.advance(preparation.SERVER_RETRY_SECONDS)
     scene.work()
     (download,) = scene.downloads().values()
     assert "hostPath" in str(download)
@@ -271,7 +277,7 @@ def test_an_error_that_hits_a_single_dry_run_does_not_cost_a_worker_the_cache(er
         errors.pop() if errors and (verb, kind) == ("post", world.POD) else None
     )
     scene.edit("model", url=NEW)
-    scene.manager.clock.advance(rollouts.SERVER_RETRY_SECONDS)
+    scene.manager.clock.advance(preparation.SERVER_RETRY_SECONDS)
     scene.work()
     assert (errors, scene.urls("job-deployment-cloud")) == ([], {NEW})
     assert "hostPath" in str(scene.cluster.find(world.DEPLOYMENT, "job-deployment-cloud"))
@@ -313,7 +319,7 @@ def test_a_deployment_gives_up_a_forbidden_cache_after_the_outage_of_a_webhook(m
         scene.cluster.patch(world.DEPLOYMENT, "job-deployment-fe", {"status": NO_PODS}, subresource="status")
         scene.work()
         assert "hostPath" in str(scene.cluster.all(world.DEPLOYMENT))
-    scene.manager.clock.advance(rollouts.RETRY_SECONDS)
+    scene.manager.clock.advance(preparation.RETRY_SECONDS)
     scene.work()
     assert "hostPath" not in str(scene.cluster.all(world.DEPLOYMENT))
 
