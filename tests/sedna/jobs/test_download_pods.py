@@ -228,7 +228,7 @@ def test_another_edit_during_a_stalled_rolling_update_does_not_stop_the_last_goo
 def test_a_download_pod_has_the_smallest_requests_that_the_server_accepts(
     monkeypatch: pytest.MonkeyPatch, rejected: list[bytes], requests: list[str]
 ) -> None:
-    worker = make.container(resources={"limits": {"memory": "512Mi"}})
+    worker = make.container(resources={"requests": {"memory": "512Mi"}})
     scene = Scene("FeatureExtractionService", template=make.template(containers=[worker], hostNetwork=True))
     for text in rejected:
         scene.reject_pods(monkeypatch, text)

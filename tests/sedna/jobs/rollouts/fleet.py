@@ -1,0 +1,132 @@
+"""Services that share a Model, with the real controllers and with kubelets that act on the words in a pod's spec.
+
+A worker crashes if its spec contains "crash", and never becomes ready if its spec contains "hang". An image with
+"missing" in its name cannot be pulled. A download fails if its URL contains a word in `Fleet.gone`, unless the pod
+restores a download from the node's cache.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from pysedna.sedna.jobs import feature_extraction, incremental_learning, joint_inference
+from pysedna.testing import FakeRecorder
+from tests.sedna.jobs import make, world
+
+STORE = "https://store/"
+REVISION = ("apps/v1", "ControllerRevision")
+SETUPS = [each.setup for each in (joint_inference, feature_extraction, incremental_learning)]
+
+
+class Fleet:
+    """`fewest` is the smallest number of sites that have served at any time since the start."""
+
+    def __init__(self, sites: int, **template: Any) -> None:
+        self.cluster, self.recorder = world.Cluster(), FakeRecorder()
+        self.manager = world.HandManager(self.cluster, SETUPS, recorder=self.recorder)
+        self.gone, self.has_cache, self.fewest = {"expired"}, True, 0
+        self.cluster.create(make.model("little", f"{STORE}v1"))
+        self.cluster.create(make.model("model"))
+        for index in range(sites):
+            self.add_site(index, **template)
+        self.pass_time(20)
+        self.fewest = len(self.serving())
+
+    # Users
+
+    def add_site(self, index: int, **template: Any) -> None:
+        spec = make.spec_of(world.JI[1])
+        spec["edgeWorker"]["template"] = make.template(node=f"edge-{index}", **template)
+        metadata = {"name": f"site-{index}", "namespace": "ns"}
+        self.cluster.create({"apiVersion": world.SEDNA, "kind": world.JI[1], "metadata": metadata, "spec": spec})
+
+    def ship(self, name: str) -> None:
+        self.cluster.patch(world.MODEL, "little", {"spec": {"url": STORE + name}})
+
+    def annotate(self, kind: world.Kind, name: str, key: str, value: str | None) -> None:
+        self.cluster.patch(kind, name, {"metadata": {"annotations": {key: value}}})
+
+    def edit_site(self, index: int, **container: Any) -> None:
+        template = {"spec": {"containers": [make.container(**container)]}}
+        self.cluster.patch(world.JI, f"site-{index}", {"spec": {"edgeWorker": {"template": template}}})
+
+    def run_command(self, containing: str) -> None:
+        """Run the last command in the Model's message whose argument contains a text."""
+        commands = [part for part in self.condition("RolledOut")["message"].split("`")[1::2] if containing in part]
+        self.annotate(world.MODEL, "little", *commands[0].split()[-1].split("=", 1))
+
+    # What can be seen
+
+    def workers(self) -> dict[str, Any]:
+        """Return the pod of each edge node's worker."""
+        pods = [pod for pod in self.cluster.all(world.POD) if "-download-" not in pod["metadata"]["name"]]
+        return {pod["spec"]["nodeName"]: pod for pod in pods if pod["spec"]["nodeName"].startswith("edge")}
+
+    def serving(self) -> dict[int, str]:
+        """Return the model that each serving site has."""
+        return {
+            int(node.removeprefix("edge-")): pod["spec"]["initContainers"][0]["args"][0].removeprefix(STORE)
+            for node, pod in self.workers().items()
+            if "deletionTimestamp" not in pod["metadata"]
+            if any((each["type"], each["status"]) == ("Ready", "True") for each in pod["status"].get("conditions", ()))
+        }
+
+    def status(self, kind: world.Kind, name: str) -> dict[str, Any]:
+        return dict((self.cluster.find(kind, name) or {})["status"])
+
+    def site(self, index: int) -> dict[str, Any]:
+        return self.status(world.JI, f"site-{index}")
+
+    def rollout(self) -> str:
+        rollout = self.status(world.MODEL, "little")["rollout"]
+        return f"{rollout['progress']} {rollout['phase']}"
+
+    def condition(self, type: str) -> dict[str, Any]:
+        return next(each for each in self.status(world.MODEL, "little")["conditions"] if each["type"] == type)
+
+    # Time
+
+    def pass_time(self, seconds: float) -> None:
+        self.until(lambda: False, seconds, must_happen=False)
+
+    def until(self, happens: Any, seconds: float = 1000, *, must_happen: bool = True) -> None:
+        clock, end = self.manager.clock, self.manager.clock.now() + seconds
+        while not happens():
+            moved = [self.cluster.collect(), self.cluster.run_deployments(), self._run_kubelets()]
+            self.fewest = min(self.fewest, len(self.serving()))
+            if not any([*moved, self.manager.pull_all(), self.manager.run_due()]):
+                if clock.now() >= end:
+                    assert not must_happen, f"not within {seconds:g} s: {self.condition('RolledOut')}"
+                    return
+                clock.advance(max(0.001, min([end, *self.manager.queue.values()]) - clock.now()))
+
+    def _run_kubelets(self) -> bool:
+        before, failing = self.cluster.server.store.version, set()
+        for pod in self.cluster.all(world.POD):
+            name, status = pod["metadata"]["name"], self._failure(pod)
+            if status and "deletionTimestamp" not in pod["metadata"]:
+                failing.add(name)
+                if pod["spec"]["nodeName"] not in self.cluster.offline and "startTime" not in pod["status"]:
+                    status |= {"startTime": "2001-09-09T01:46:40Z"}
+                    self.cluster.patch(world.POD, name, {"status": status}, subresource="status")
+        self.cluster.run_kubelets(only=lambda name: name not in failing)
+        return self.cluster.server.store.version != before
+
+    def _failure(self, pod: dict[str, Any]) -> dict[str, Any] | None:
+        spec = pod["spec"]
+        for init in spec.get("initContainers", ()):
+            if any(word in init["args"][0] for word in self.gone) and not (
+                self.has_cache and "--restore" in init["args"]
+            ):
+                return {"initContainerStatuses": [{"name": init["name"], "state": {"terminated": {"exitCode": 11}}}]}
+        text = "" if "-download-" in pod["metadata"]["name"] else json.dumps(spec)
+        if "missing" in spec["containers"][0]["image"]:
+            return {"containerStatuses": [waiting("ImagePullBackOff")]}
+        if "crash" in text:
+            return {"phase": "Running", "containerStatuses": [waiting("CrashLoopBackOff")]}
+        return {"phase": "Running"} if "hang" in text else None
+
+
+def waiting(reason: str) -> dict[str, Any]:
+    return {"name": "worker", "state": {"waiting": {"reason": reason}}}

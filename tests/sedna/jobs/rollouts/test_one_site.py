@@ -1,0 +1,262 @@
+"""A worker stops only for a successor that its node is prepared for, and a failed successor gives way again."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+
+from informers.errors import ForbiddenError
+from pysedna.sedna.jobs.rollouts.site import DEADLINE, MIN_READY_SECONDS
+from tests.sedna.jobs import make, world
+from tests.sedna.jobs.rollouts.fleet import REVISION, STORE, Fleet, waiting
+
+EDGE = "site-0-deployment-edge"
+LEARNING = (world.SEDNA, "IncrementalLearningJob")
+CRASH = {"args": ["crash"]}
+
+
+@pytest.fixture
+def fleet() -> Fleet:
+    return Fleet(1)
+
+
+def uid(fleet: Fleet) -> str:
+    return str(fleet.workers()["edge-0"]["metadata"]["uid"])
+
+
+def download_pods(fleet: Fleet) -> list[dict[str, Any]]:
+    return [pod for pod in fleet.cluster.all(world.POD) if "-download-" in pod["metadata"]["name"]]
+
+
+def test_a_missing_image_stops_nothing(fleet: Fleet) -> None:
+    before = uid(fleet)
+    fleet.edit_site(0, image="worker:missing")
+    fleet.pass_time(700)
+    assert (uid(fleet), fleet.site(0)["reason"]) == (before, "ImagePullBackOff")
+
+
+def test_another_template_stops_nothing_if_the_url_of_the_same_model_has_expired(fleet: Fleet) -> None:
+    before = uid(fleet)
+    fleet.gone.add("v1")
+    fleet.edit_site(0, image="worker:2")
+    fleet.pass_time(700)
+    assert (uid(fleet), fleet.site(0)["reason"]) == (before, "DownloadFailed")
+
+
+def test_a_download_pod_is_like_its_worker_in_what_decides_whether_it_can_start(fleet: Fleet) -> None:
+    fleet.cluster.offline.add("edge-0")
+    volumes = [{"name": "config", "configMap": {"name": "a"}}, {"name": "unused", "hostPath": {"path": "/data"}}]
+    spec = {
+        "priorityClassName": "system-node-critical",
+        "initContainers": [make.container("setup", image="setup:1", restartPolicy="Always")],
+        "containers": [make.container(volumeMounts=[{"name": "config", "mountPath": "/etc/a"}], args=["serve"])],
+        "volumes": volumes,
+    }
+    template = {"metadata": {"annotations": {"networks": "plant", "pysedna.io/keep": "true"}}, "spec": spec}
+    fleet.cluster.patch(world.JI, "site-0", {"spec": {"edgeWorker": {"template": template}}})
+    fleet.pass_time(1)
+    (pod,) = download_pods(fleet)
+    assert pod["metadata"]["annotations"]["networks"] == "plant"
+    assert "pysedna.io/keep" not in pod["metadata"]["annotations"]
+    assert pod["spec"]["priorityClassName"] == "system-node-critical"
+    runs = [(each["image"], each["command"], each.get("args")) for each in pod["spec"]["containers"]]
+    assert runs == [("worker:1", ["true"], None), ("setup:1", ["true"], None)]
+    assert {"config", "unused"} & {volume["name"] for volume in pod["spec"]["volumes"]} == {"config"}
+
+
+@pytest.mark.parametrize(
+    ("other", "is_replaced"), [("RunContainerError", True), ("ContainerCreating", False), ("ErrImagePull", False)]
+)
+def test_an_image_without_the_command_true_counts_as_pulled(fleet: Fleet, other: str, is_replaced: bool) -> None:
+    fleet.cluster.offline.add("edge-0")
+    fleet.edit_site(0, image="worker:2")
+    fleet.pass_time(1)
+    status = {"startTime": "2001-09-09T01:46:40Z", "containerStatuses": [waiting("CrashLoopBackOff"), waiting(other)]}
+    fleet.cluster.patch(
+        world.POD, download_pods(fleet)[0]["metadata"]["name"], {"status": status}, subresource="status"
+    )
+    fleet.pass_time(2)
+    assert ("worker:2" in json.dumps(fleet.cluster.find(world.DEPLOYMENT, EDGE))) == is_replaced
+    assert "CrashLoopBackOff" not in fleet.site(0)["message"]
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_crashing_template_goes_back_and_stays_back_until_the_next_edit(fleet: Fleet, restarts: bool) -> None:
+    fleet.edit_site(0, **CRASH)
+    fleet.until(lambda: fleet.site(0).get("failed"))
+    if restarts:
+        fleet.manager.restart()
+    fleet.pass_time(30)
+    status, back = fleet.site(0), uid(fleet)
+    assert (fleet.serving(), status["reason"], status["active"]) == ({0: "v1"}, "RolledBack", 1)
+    assert "CrashLoopBackOff" in status["message"]
+    assert (fleet.cluster.find(world.JI, "site-0") or {})["metadata"]["generation"] == 2, "the spec is the user's"
+    fleet.pass_time(3600)
+    assert (uid(fleet), fleet.rollout()) == (back, "1/1 Complete")
+    fleet.edit_site(0, image="worker:2")
+    fleet.pass_time(30)
+    assert (fleet.workers()["edge-0"]["spec"]["containers"][0]["image"], fleet.site(0).get("reason")) == (
+        "worker:2",
+        None,
+    )
+
+
+def test_the_node_keeps_the_old_model_for_the_way_back(fleet: Fleet) -> None:
+    def option(name: str) -> list[str]:
+        args = fleet.workers()["edge-0"]["spec"]["initContainers"][0]["args"]
+        return [arg.partition("=")[2] for arg in args if arg.startswith(f"--{name}=")]
+
+    old = option("revision")
+    fleet.gone.add("v1")
+    fleet.ship("crash")
+    fleet.until(lambda: fleet.site(0).get("failed"))
+    assert option("keep") == old != []
+    fleet.pass_time(30)
+    assert (fleet.serving(), option("revision")) == ({0: "v1"}, old)
+
+
+def test_a_failed_rollback_is_reported_and_the_next_model_repairs_the_site(fleet: Fleet) -> None:
+    fleet.gone, fleet.has_cache = {"v1"}, False
+    fleet.ship("crash")
+    fleet.pass_time(60)
+    assert fleet.site(0)["reason"] == "RollbackFailed"
+    assert all(text in fleet.site(0)["message"] for text in ("CrashLoopBackOff", f"cannot download {STORE}v1"))
+    fleet.ship("v2")
+    fleet.pass_time(60)
+    assert (fleet.serving(), fleet.rollout(), fleet.site(0).get("reason")) == ({0: "v2"}, "1/1 Complete", None)
+
+
+@pytest.mark.parametrize(
+    ("on_model", "on_service", "deadline"), [(None, None, 600), ("2000", None, 2000), ("2000", "50", 50)]
+)
+def test_a_worker_that_is_not_ready_by_the_deadline_goes_back(
+    fleet: Fleet, on_model: str | None, on_service: str | None, deadline: int
+) -> None:
+    fleet.annotate(world.MODEL, "little", DEADLINE, on_model)
+    fleet.annotate(world.JI, "site-0", DEADLINE, on_service)
+    fleet.ship("hang")
+    fleet.pass_time(deadline - 5)
+    assert fleet.serving() == {}
+    fleet.pass_time(15)
+    assert fleet.serving() == {0: "v1"}
+    assert f"not ready after {deadline} s" in fleet.site(0)["message"]
+
+
+def test_an_invalid_deadline_is_reported_and_stops_nothing(fleet: Fleet) -> None:
+    fleet.annotate(world.JI, "site-0", DEADLINE, "10m")
+    fleet.ship("v2")
+    fleet.pass_time(60)
+    assert (fleet.serving(), fleet.site(0)["reason"]) == ({0: "v1"}, "InvalidAnnotation")
+    assert "expected a whole number of seconds from 1 to 9999999, got '10m'" in fleet.site(0)["message"]
+
+
+@pytest.mark.parametrize(
+    ("probe", "reason"), [({}, "RolledBack"), ({"readinessProbe": {"tcpSocket": {"port": 1}}}, "CrashLoopBackOff")]
+)
+def test_a_worker_without_a_probe_has_to_stay_up_for_a_while(fleet: Fleet, probe: Any, reason: str) -> None:
+    before = uid(fleet)
+    fleet.edit_site(0, image="worker:2", **probe)
+    fleet.until(lambda: fleet.serving() and uid(fleet) != before)
+    fleet.pass_time(MIN_READY_SECONDS - 2)
+    status = {"conditions": None, "containerStatuses": [waiting("CrashLoopBackOff")]}
+    fleet.cluster.patch(
+        world.POD, fleet.workers()["edge-0"]["metadata"]["name"], {"status": status}, subresource="status"
+    )
+    fleet.pass_time(60)
+    assert fleet.site(0)["reason"] == reason
+
+
+def test_a_failed_rolling_update_goes_back_without_restarting_the_old_pod(fleet: Fleet) -> None:
+    def cloud() -> list[str]:
+        return [pod["metadata"]["uid"] for pod in fleet.cluster.all(world.POD) if pod["spec"]["nodeName"] == "cloud"]
+
+    fleet.cluster.patch(world.MODEL, "model", {"spec": {"url": f"{STORE}big"}})
+    fleet.pass_time(30)
+    before = cloud()
+    fleet.cluster.patch(world.MODEL, "model", {"spec": {"url": f"{STORE}crash"}})
+    fleet.pass_time(30)
+    assert (cloud(), fleet.site(0)["reason"]) == (before, "RolledBack")
+
+
+def test_no_status_or_event_shows_the_credentials_or_the_query_of_a_url(fleet: Fleet) -> None:
+    fleet.has_cache = False
+    for name in ("v2", "expired", "crash"):
+        fleet.cluster.patch(world.MODEL, "little", {"spec": {"url": f"https://me:secret@store/{name}?sig=secret"}})
+        fleet.gone |= {"v2"} if name == "crash" else set()
+        fleet.pass_time(60)
+        assert "secret" not in str([fleet.site(0), fleet.status(world.MODEL, "little"), fleet.recorder.events])
+    assert fleet.site(0)["reason"] == "RollbackFailed"
+
+
+def test_a_worker_is_not_replaced_while_its_record_cannot_be_stored(fleet: Fleet) -> None:
+    before = uid(fleet)
+    fleet.manager.fault = lambda verb, kind, key: ForbiddenError("a policy") if kind == REVISION else None
+    fleet.edit_site(0, image="worker:2")
+    fleet.until(lambda: fleet.site(0).get("reason") == "WorkerRejected")
+    fleet.pass_time(100)
+    assert uid(fleet) == before
+    fleet.manager.fault = lambda verb, kind, key: None
+    fleet.until(lambda: fleet.serving() and uid(fleet) != before)
+
+
+@pytest.mark.parametrize("damage", ["{", "{}", None])
+def test_a_damaged_or_deleted_record_is_written_again_without_a_restart(fleet: Fleet, damage: str | None) -> None:
+    before = uid(fleet)
+    for record in fleet.cluster.all(REVISION):
+        if damage is None:
+            fleet.cluster.delete(REVISION, record["metadata"]["name"])
+        else:
+            fleet.annotate(REVISION, record["metadata"]["name"], "sedna.io/state", damage)
+    fleet.pass_time(30)
+    assert uid(fleet) == before
+    fleet.ship("crash")
+    fleet.pass_time(30)
+    assert (fleet.serving(), fleet.rollout()) == ({0: "v1"}, "0/1 Halted")
+
+
+@pytest.fixture
+def learning() -> Fleet:
+    fleet, spec = Fleet(0), make.spec_of(LEARNING[1])
+    spec["deploySpec"]["model"], spec["initialModel"] = spec["initialModel"], spec["deploySpec"]["model"]
+    fleet.cluster.create(make.dataset("samples", format="txt"))
+    fleet.cluster.create(
+        {"apiVersion": world.SEDNA, "kind": LEARNING[1], "metadata": {"name": "a", "namespace": "ns"}, "spec": spec}
+    )
+    fleet.pass_time(20)
+    return fleet
+
+
+def edit_inference(fleet: Fleet, **container: Any) -> None:
+    template = {"spec": {"containers": [make.container(**container)]}}
+    fleet.cluster.patch(LEARNING, "a", {"spec": {"deploySpec": {"template": template}}})
+
+
+@pytest.mark.parametrize(("edit", "reason"), [({"image": "worker:missing"}, "ImagePullBackOff"), (CRASH, "RolledBack")])
+def test_an_evicted_inference_pod_comes_back_from_the_template_that_last_worked(
+    learning: Fleet, edit: Any, reason: str
+) -> None:
+    good = learning.workers()["edge-0"]["spec"]["containers"]
+    edit_inference(learning, **edit)
+    learning.pass_time(60)
+    evicted = uid(learning)
+    learning.cluster.patch(
+        world.POD, "a-inference-0", {"status": {"phase": "Failed", "reason": "Evicted"}}, subresource="status"
+    )
+    learning.pass_time(5)
+    assert (learning.workers()["edge-0"]["spec"]["containers"], learning.serving()) == (good, {0: "v1"})
+    assert uid(learning) != evicted
+    assert learning.status(LEARNING, "a")["conditions"][-1]["reason"] == reason
+
+
+def test_an_inference_pod_that_the_server_rejects_goes_back_long_before_the_deadline(learning: Fleet) -> None:
+    def admit(pod: dict[str, Any]) -> None:
+        if "forbidden" in json.dumps(pod):
+            raise ForbiddenError("a policy")
+
+    learning.manager.client.admit = admit
+    edit_inference(learning, args=["forbidden"])
+    learning.pass_time(30)
+    assert learning.serving() == {0: "v1"}
+    assert "a policy" in learning.status(LEARNING, "a")["conditions"][-1]["message"]

@@ -1,0 +1,204 @@
+"""The rules for sites and waves together, under any order of edits, outages, stale records and commands.
+
+The machine runs only the pure rules. A manager that is killed between storing a record and changing the worker, or
+that reads old records after a change of the leader, is one of its steps.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field, replace
+
+from hypothesis import HealthCheck, settings
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
+
+from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, Problem
+from pysedna.sedna.jobs.children.references import Version
+from pysedna.sedna.jobs.rollouts import site as rules
+from pysedna.sedna.jobs.rollouts import waves
+from pysedna.sedna.jobs.rollouts.records import Revision, Rollout, Site, State
+
+SITES = st.integers(0, 7)
+AGES = st.sampled_from([0, 0, 0, 1, 2, 5])  # how many changes a cache has not seen
+URLS = st.sampled_from(["good1", "good2", "good3", "crash1", "crash2", "hang", "expired"])
+
+
+@dataclass
+class Node:
+    """One site. A spec hash is "TEMPLATE-URL". `pod` is the spec hash that really runs."""
+
+    records: list[Site]
+    template: str = "t1"
+    live: str | None = None
+    pod: str | None = None
+    downloads: dict[tuple[str, object], bool] = field(default_factory=dict)
+    is_online: bool = True
+    is_paused: bool = False
+    is_broken: bool = False
+    is_down_for_rollout: bool = False
+
+    @property
+    def serves(self) -> bool:
+        return self.pod is not None and "good" in self.pod and not self.is_broken
+
+    def worker(self, latest: Version) -> rules.Worker:
+        trial = self.records[-1].trial
+        is_current = self.pod is not None and self.pod == (self.live if trial is None else trial.spec_hash)
+        phase: rules.Phase = "stopping" if self.pod is not None else "starting"
+        if is_current:
+            phase = "ready" if self.serves else "starting" if "hang" in str(self.pod) else "failing"
+        state: State = "Serving" if self.serves else "Failing" if phase == "failing" else "Starting"
+
+        def with_version(version: Version) -> Revision:
+            return Revision(spec_hash=f"{self.template}-{version.url}", version=version)
+
+        state = state if self.is_online else "Offline"
+        return rules.Worker(with_version(latest), with_version, self.live, state, phase, "it crashes")
+
+
+def older(history: list, age: int):  # type: ignore[no-untyped-def,type-arg]
+    return history[max(0, len(history) - 1 - age)]
+
+
+class Fleet(RuleBasedStateMachine):
+    @initialize(sites=st.integers(1, 8), limit=st.integers(1, 3))
+    def start(self, sites: int, limit: int) -> None:
+        self.now, self.limit, self.version = 0.0, limit, Version(url="good1")
+        self.nodes: dict[str, Node] = {}
+        self.rollouts: list[Rollout | None] = [None]
+        self.request: waves.Resume | None = None
+        self.victims = Counter[str]()  # for each attempt, the serving sites that were given a bad model
+        for _ in range(sites):
+            self.create_service()
+        self.run(rounds=4)
+
+    def name(self, index: int) -> str:
+        return sorted(self.nodes)[index % len(self.nodes)]
+
+    # Users
+
+    @rule(url=URLS)
+    def edit_model(self, url: str) -> None:
+        self.version = Version(url=url)
+
+    @rule(index=SITES, template=st.sampled_from(["t1", "t2"]))
+    def edit_service(self, index: int, template: str) -> None:
+        self.nodes[self.name(index)].template = template
+
+    @rule()
+    def create_service(self) -> None:
+        name = f"site-{len(self.nodes)}"
+        self.nodes[name] = Node([Site(kind="Service", name=name, worker="edge", model="model")])
+
+    @rule(skip=st.none() | SITES)
+    def resume(self, skip: int | None) -> None:
+        if (rollout := self.rollouts[-1]) is not None:
+            self.request = waves.Resume(rollout.attempt, () if skip is None else (self.name(skip),))
+
+    @rule(index=SITES, flag=st.sampled_from(["is_online", "is_paused", "is_broken"]))
+    def toggle(self, index: int, flag: str) -> None:
+        node = self.nodes[self.name(index)]
+        setattr(node, flag, not getattr(node, flag))
+        node.is_down_for_rollout &= not node.is_broken
+
+    @rule(seconds=st.sampled_from([1, 11, 31, 601]))
+    def pass_time(self, seconds: float) -> None:
+        self.now += seconds
+
+    # The cluster
+
+    @rule(index=SITES)
+    def run_kubelet(self, index: int) -> None:
+        node = self.nodes[self.name(index)]
+        if node.is_online:
+            node.downloads = dict.fromkeys(node.downloads, True)
+            node.pod = node.live if node.pod in (None, node.live) else None
+            node.is_down_for_rollout &= not (node.serves and node.pod == node.live)
+
+    @rule(ages=st.lists(AGES, min_size=8, max_size=8))
+    def reconcile_model(self, ages: list[int]) -> None:
+        sites = {name: older(node.records, ages[index % 8]) for index, (name, node) in enumerate(self.nodes.items())}
+        before = self.rollouts[-1]
+        after = waves.decide(before, self.version, sites, limit=self.limit, resume=self.request, now=self.now)
+        self.rollouts += [after] if after != before else []
+        for name in after.skipped:
+            self.nodes[name].is_down_for_rollout = False
+
+    @rule(index=SITES, age=AGES, is_killed=st.sampled_from([False, False, False, True]))
+    def reconcile_site(self, index: int, age: int, is_killed: bool) -> None:
+        name, rollout = self.name(index), older(self.rollouts, age)
+        node, ticket = self.nodes[name], rollout.tickets.get(name) if rollout else None
+        site, worker = node.records[-1], node.worker(self.version)
+        if node.is_paused:
+            node.records.append(rules.pause(site, ticket))
+            return
+        site = rules.judge(site, worker, rollout, ticket, self.now)
+        if rules.awaits_sign_of_life(site, worker, self.now) and node.is_online:
+            site = rules.judge(site, replace(worker, has_answered=True), rollout, ticket, self.now)
+        goal = rules.goal_of(site, worker, rollout)
+        site = rules.proceed(site, worker, rollout, ticket, goal, self.download(node, goal, site.checks), self.now)
+        node.records += [site] if site != node.records[-1] else []
+        revision = rules.revision_to_run(site, worker, rollout)
+        if not is_killed and revision.spec_hash != node.live:
+            self.replace_worker(name, revision.spec_hash)
+
+    def download(self, node: Node, goal: Revision | None, run: int) -> Problem | None:
+        key = (goal.spec_hash if goal else "", run)
+        node.downloads = {key: node.downloads.get(key, False)}
+        if not node.downloads[key]:
+            return Problem(DOWNLOADING, "wait")
+        return Problem(DOWNLOAD_FAILED, "403") if "expired" in key[0] else None
+
+    def replace_worker(self, name: str, spec_hash: str) -> None:
+        node, rollout = self.nodes[name], self.rollouts[-1]
+        changes_model = node.live is not None and spec_hash.split("-")[1] != node.live.split("-")[1]
+        site = node.records[-1]
+        is_counted = rollout is not None and name not in rollout.skipped and not (site.ticket and site.ticket.is_free)
+        if changes_model and node.serves and node.pod == node.live and is_counted:
+            node.is_down_for_rollout = True
+            self.victims[site.ticket.attempt if site.ticket else "no ticket"] += "good" not in spec_hash
+        node.live = spec_hash
+
+    @rule(rounds=st.integers(1, 6))
+    def run(self, rounds: int) -> None:
+        """Let each part take its turns with fresh caches."""
+        for _ in range(rounds):
+            for index in range(len(self.nodes)):
+                self.reconcile_site(index, 0, is_killed=False)
+                self.no_more_sites_are_down_than_the_limit_allows()
+                self.run_kubelet(index)
+            self.reconcile_model([0] * 8)
+            self.now += 6
+
+    # Properties
+
+    @invariant()
+    def no_more_sites_are_down_than_the_limit_allows(self) -> None:
+        assert sum(node.is_down_for_rollout for node in self.nodes.values()) <= self.limit
+
+    @invariant()
+    def a_bad_model_stops_only_one_site_in_each_attempt(self) -> None:
+        assert max(self.victims.values(), default=0) <= 1 and not self.victims["no ticket"]
+
+    def teardown(self) -> None:
+        """A good model reaches every site that is online and not paused, once the user has skipped the stuck sites."""
+        if not hasattr(self, "nodes"):
+            return
+        self.version = Version(url="good-at-last")
+        for node in self.nodes.values():
+            node.is_broken = False
+        reachable = [node for node in self.nodes.values() if node.is_online and not node.is_paused]
+        for _ in range(150):
+            self.run(rounds=1)
+            assert (rollout := self.rollouts[-1]) is not None and rollout.halt is None
+            held = [name for name in rollout.tickets if self.nodes[name] not in reachable]
+            if stuck := tuple(name for name in held if self.nodes[name].records[-1].trial is not None):
+                self.request = waves.Resume(rollout.attempt, stuck)
+            if all(node.pod == f"{node.template}-good-at-last" for node in reachable):
+                return
+        raise AssertionError(f"the rollout is stuck: {self.rollouts[-1]}, {[node.records[-1] for node in reachable]}")
+
+
+Fleet.TestCase.settings = settings(stateful_step_count=50, suppress_health_check=[HealthCheck.too_slow])
+TestFleet = Fleet.TestCase

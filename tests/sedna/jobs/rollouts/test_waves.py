@@ -1,0 +1,300 @@
+"""An edit of a Model reaches its sites in waves, and halts at the first site that has to go back."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.rollouts.waves import MAX_UNAVAILABLE, RESUME, read_limit
+from pysedna.testing.convergence.process import Crash
+from tests.sedna.jobs import world
+from tests.sedna.jobs.rollouts.fleet import REVISION, Fleet, waiting
+
+PAUSED = "pysedna.io/paused"
+
+
+@pytest.fixture
+def fleet() -> Fleet:
+    return Fleet(3)
+
+
+@pytest.fixture
+def halted(fleet: Fleet) -> Fleet:
+    fleet.ship("crash")
+    fleet.pass_time(40)
+    return fleet
+
+
+def models(fleet: Fleet) -> list[str | None]:
+    return [fleet.serving().get(index) for index in range(len(fleet.cluster.all(world.JI)))]
+
+
+def crash(fleet: Fleet, index: int) -> None:
+    status = {"conditions": None, "containerStatuses": [waiting("CrashLoopBackOff")]}
+    pod = fleet.workers()[f"edge-{index}"]["metadata"]["name"]
+    fleet.cluster.patch(world.POD, pod, {"status": status}, subresource="status")
+
+
+@pytest.mark.parametrize(
+    ("text", "sites", "limit"),
+    [(None, 200, 50), (None, 7, 1), (None, 1, 1), ("10%", 29, 2), ("100%", 3, 3), ("5", 200, 5)],
+)
+def test_the_limit_is_a_number_or_a_share_that_is_rounded_down(text: str | None, sites: int, limit: int) -> None:
+    assert read_limit({} if text is None else {MAX_UNAVAILABLE: text}, sites) == limit
+
+
+@pytest.mark.parametrize("text", ["", "0", "0%", "101%", "-1", "2.5", "25 %", "all", "1\n", "9" * 400])
+def test_any_other_limit_is_a_mistake(text: str) -> None:
+    assert isinstance(read_limit({MAX_UNAVAILABLE: text}, 8), Problem)
+
+
+def test_the_first_wave_is_one_site_and_the_later_waves_keep_the_limit() -> None:
+    fleet, waves = Fleet(5), Counter[float]()
+    fleet.annotate(world.MODEL, "little", MAX_UNAVAILABLE, "2")
+    fleet.ship("v2")
+    for count in range(1, 6):
+        fleet.until(lambda count=count: models(fleet).count("v2") >= count)
+        waves[round(fleet.manager.clock.now() / 10)] += 1
+        assert fleet.condition("RolledOut")["status"] == "False"
+    fleet.pass_time(20)
+    assert ([*waves.values()], fleet.fewest, fleet.rollout()) == ([1, 2, 2], 3, "5/5 Complete")
+    assert (fleet.condition("RolledOut")["status"], fleet.condition("RolledOut")["observedGeneration"]) == ("True", 2)
+    assert len(fleet.cluster.all(world.POD)) == 10, "no download pod is left"
+
+
+def test_a_crashing_model_stops_one_site_for_a_while_and_halts(halted: Fleet) -> None:
+    assert (models(halted), halted.fewest, halted.rollout()) == (["v1"] * 3, 2, "0/3 Halted")
+    assert [halted.site(index)["reason"] for index in range(3)] == ["RolledBack", "RolloutHalted", "RolloutHalted"]
+    assert [halted.site(index)["active"] for index in range(3)] == [2, 2, 2]
+    ready = halted.condition("Ready")
+    assert (ready["status"], ready["reason"]) == ("False", "RolloutHalted")
+    assert all(text in ready["message"] for text in ("site-0", "CrashLoopBackOff", "kubectl annotate model little"))
+
+
+def test_an_expired_url_stops_no_site_and_the_rollout_goes_on_when_the_url_works(fleet: Fleet) -> None:
+    fleet.ship("expired")
+    fleet.pass_time(700)
+    assert (fleet.fewest, fleet.rollout()) == (3, "0/3 Running")
+    assert "access is denied" in fleet.condition("RolledOut")["message"]
+    fleet.gone.clear()
+    fleet.until(lambda: fleet.rollout() == "3/3 Complete")
+
+
+def test_a_url_that_expires_while_sites_wait_stops_none_of_them(fleet: Fleet) -> None:
+    fleet.annotate(world.MODEL, "little", PAUSED, "true")
+    fleet.ship("v2")
+    fleet.pass_time(60)
+    assert {fleet.site(index)["reason"] for index in range(3)} == {"WaitingForWave"}
+    fleet.gone.add("v2")
+    fleet.annotate(world.MODEL, "little", PAUSED, None)
+    fleet.pass_time(100)
+    assert (fleet.fewest, fleet.rollout()) == (3, "0/3 Running")
+
+
+@pytest.fixture
+def halted_at_second_site(fleet: Fleet) -> Fleet:
+    fleet.ship("v2")
+    fleet.until(lambda: models(fleet) == ["v2", "v2", "v1"])
+    crash(fleet, 1)
+    fleet.pass_time(40)
+    assert (models(fleet), fleet.rollout()) == (["v2", "v1", "v1"], "1/3 Halted")
+    return fleet
+
+
+@pytest.mark.parametrize("url", ["v1", "v3"])
+def test_the_next_edit_ends_a_halt_and_reaches_all_sites(halted_at_second_site: Fleet, url: str) -> None:
+    fleet = halted_at_second_site
+    fleet.ship(url)
+    fleet.pass_time(60)
+    assert (models(fleet), fleet.rollout(), fleet.condition("Ready")["status"]) == ([url] * 3, "3/3 Complete", "True")
+    assert [fleet.site(index).get("reason") for index in range(3)] == [None] * 3
+
+
+@pytest.mark.parametrize(
+    ("command", "expected", "rollout"),
+    [("resume", ["v2", "v2", "v2"], "3/3 Complete"), ("skip", ["v2", "v1", "v2"], "2/3 Complete")],
+)
+def test_one_command_retries_or_skips(
+    halted_at_second_site: Fleet, command: str, expected: list[str], rollout: str
+) -> None:
+    fleet = halted_at_second_site
+    fleet.run_command(command)
+    fleet.pass_time(60)
+    assert (models(fleet), fleet.rollout()) == (expected, rollout)
+    fleet.ship("v3")
+    fleet.pass_time(60)
+    assert models(fleet) == ["v3"] * 3, "a site is skipped only in one rollout"
+
+
+def test_a_retry_counts_only_once(halted: Fleet) -> None:
+    halted.run_command("resume")
+    halted.until(lambda: len(halted.serving()) == 2)
+    halted.pass_time(40)
+    halted.fewest = 3
+    halted.manager.restart()
+    halted.pass_time(700)
+    assert (halted.fewest, halted.rollout()) == (3, "0/3 Halted")
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "expected"),
+    [
+        (MAX_UNAVAILABLE, "0", "expected a number of sites from 1, or a percentage from 1% to 100%, got '0'"),
+        (RESUME, "now", "expected the rollout's ID"),
+        (RESUME, "{id},skip=site-9", "got 'site-9'"),
+    ],
+)
+def test_an_invalid_annotation_is_reported_and_changes_nothing(
+    halted: Fleet, key: str, value: str, expected: str
+) -> None:
+    attempt = halted.condition("Ready")["message"].split(f"{RESUME}=")[1][:8]
+    halted.annotate(world.MODEL, "little", key, value.format(id=attempt))
+    halted.pass_time(5)
+    assert (halted.condition("Ready")["reason"], halted.rollout()) == ("InvalidAnnotation", "0/3 Halted")
+    assert expected in halted.condition("Ready")["message"]
+
+
+def test_during_a_halt_a_new_service_and_an_edited_service_get_the_last_good_model(halted: Fleet) -> None:
+    halted.add_site(3)
+    halted.edit_site(1, image="worker:2")
+    halted.cluster.delete(world.DEPLOYMENT, "site-2-deployment-edge")
+    halted.pass_time(30)
+    assert (models(halted), halted.rollout()) == (["v1"] * 4, "0/4 Halted")
+    assert halted.workers()["edge-1"]["spec"]["containers"][0]["image"] == "worker:2"
+
+
+def test_a_service_that_started_with_the_bad_model_gets_the_last_good_model_at_the_halt(fleet: Fleet) -> None:
+    fleet.ship("crash")
+    fleet.add_site(3)
+    fleet.pass_time(60)
+    assert models(fleet) == ["v1"] * 4
+
+
+def test_a_template_that_comes_with_a_new_model_waits_for_the_wave_too(fleet: Fleet) -> None:
+    fleet.ship("v2")
+    for index in range(3):
+        fleet.edit_site(index, args=["crash"])
+    fleet.pass_time(700)
+    assert (models(fleet), fleet.fewest, fleet.rollout()) == (["v1"] * 3, 2, "0/3 Halted")
+
+
+@pytest.mark.parametrize("url", ["v2", "crash"])
+@pytest.mark.parametrize("absence", ["offline", "offline after its download", "paused", "invalid"])
+def test_an_absent_site_blocks_nobody_and_follows_the_rollout_when_it_returns(
+    fleet: Fleet, absence: str, url: str
+) -> None:
+    def set_absent(is_absent: bool) -> None:
+        if absence.startswith("offline"):
+            fleet.cluster.offline = {"edge-0"} if is_absent else set()
+        elif absence == "paused":
+            fleet.annotate(world.JI, "site-0", PAUSED, "true" if is_absent else None)
+        else:
+            account = {"serviceAccountName": "pysedna-manager" if is_absent else None}
+            fleet.cluster.patch(world.JI, "site-0", {"spec": {"cloudWorker": {"template": {"spec": account}}}})
+
+    if absence != "offline":
+        fleet.annotate(world.MODEL, "little", PAUSED, "true")
+        fleet.ship(url)
+        fleet.pass_time(20)
+    set_absent(True)
+    fleet.ship(url)
+    fleet.annotate(world.MODEL, "little", PAUSED, None)
+    fleet.pass_time(100)
+    others, rollout = ("v2", "2/3 Complete") if url == "v2" else ("v1", "0/3 Halted")
+    assert (models(fleet), fleet.rollout()) == (["v1", others, others], rollout)
+    set_absent(False)
+    fleet.pass_time(60)
+    assert (models(fleet), fleet.fewest) == ([others] * 3, 2)
+
+
+def test_a_broken_site_takes_no_place_and_its_failure_halts_nothing(fleet: Fleet) -> None:
+    fleet.add_site(3, containers=[{"name": "worker", "image": "crash"}])
+    fleet.pass_time(20)
+    fleet.ship("v2")
+    fleet.pass_time(700)
+    assert (models(fleet), fleet.rollout()) == (["v2", "v2", "v2", None], "3/4 Complete")
+
+
+def test_a_new_model_repairs_sites_that_are_all_broken(fleet: Fleet) -> None:
+    for index in range(3):
+        crash(fleet, index)
+    fleet.ship("v2")
+    fleet.pass_time(5)
+    assert models(fleet) == ["v2"] * 3
+
+
+@pytest.mark.parametrize("moment", ["the old worker stops", "the new worker seems ready"])
+@pytest.mark.parametrize("end", ["returns", "is skipped"])
+def test_a_site_that_goes_offline_during_its_replacement_keeps_its_place(fleet: Fleet, moment: str, end: str) -> None:
+    fleet.ship("v2")
+    if moment == "the old worker stops":
+        fleet.until(lambda: "store/v2" in str(fleet.cluster.find(world.DEPLOYMENT, "site-0-deployment-edge")))
+    else:
+        fleet.until(lambda: models(fleet)[0] == "v2")
+    fleet.cluster.offline.add("edge-0")
+    fleet.pass_time(3600)
+    assert (models(fleet)[1:], fleet.rollout()) == (["v1", "v1"], "0/3 Running")
+    assert "site-0 is offline and keeps its place" in fleet.condition("RolledOut")["message"]
+    if end == "returns":
+        fleet.cluster.offline.clear()
+    else:
+        fleet.run_command("skip")
+    fleet.pass_time(60)
+    assert (models(fleet)[1:], fleet.condition("RolledOut")["status"]) == (["v2", "v2"], "True")
+
+
+def test_a_crash_soon_after_the_trial_halts_the_rollout_and_restores_that_site(fleet: Fleet) -> None:
+    fleet.ship("v2")
+    fleet.until(lambda: models(fleet) == ["v2", "v2", "v1"])
+    crash(fleet, 0)
+    fleet.pass_time(60)
+    assert (models(fleet), fleet.rollout()) == (["v1", "v2", "v1"], "1/3 Halted")
+
+
+def test_a_crash_after_the_rollout_changes_no_model(fleet: Fleet) -> None:
+    fleet.ship("v2")
+    fleet.pass_time(60)
+    crash(fleet, 0)
+    fleet.pass_time(700)
+    assert (models(fleet), fleet.rollout()) == ([None, "v2", "v2"], "2/3 Complete")
+
+
+def test_an_edit_back_does_not_wait_for_the_deadline_of_a_hanging_worker(fleet: Fleet) -> None:
+    fleet.ship("hang")
+    fleet.pass_time(20)
+    fleet.ship("v1")
+    fleet.pass_time(20)
+    assert (models(fleet), fleet.rollout()) == (["v1"] * 3, "3/3 Complete")
+
+
+def test_a_deleted_service_frees_its_place_and_leaves_no_record(fleet: Fleet) -> None:
+    fleet.ship("hang")
+    fleet.pass_time(20)
+    fleet.cluster.delete(world.JI, "site-0")
+    fleet.until(lambda: models(fleet)[1] is None, 20)
+    assert not [each for each in fleet.cluster.all(REVISION) if each["metadata"]["name"].startswith("site-0")]
+
+
+@pytest.mark.parametrize(("url", "served", "rollout"), [("v2", "v2", "3/3 Complete"), ("crash", "v1", "0/3 Halted")])
+def test_the_limit_holds_if_the_manager_is_killed_after_each_record(
+    fleet: Fleet, url: str, served: str, rollout: str
+) -> None:
+    writes, kills = fleet.manager.client.writes, []
+
+    def kill_after_a_record(verb: str, kind: world.Kind, key: object) -> None:
+        if writes and writes[-1][1] == REVISION[1]:
+            raise Crash
+
+    def restart_until_the_end() -> bool:
+        if any(kind == REVISION[1] for _, kind, _ in writes):
+            kills.append(writes.clear())
+            fleet.manager.restart()
+        return fleet.rollout() == rollout and models(fleet) == [served] * 3
+
+    writes.clear()
+    fleet.manager.fault = kill_after_a_record
+    fleet.ship(url)
+    fleet.until(restart_until_the_end)
+    assert (fleet.fewest, len(kills) > 5) == (2, True)
