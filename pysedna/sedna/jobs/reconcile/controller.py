@@ -46,7 +46,7 @@ from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.pod_state import is_unaccepted, may_run
 from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.references import resolve
-from pysedna.sedna.jobs.children.worker import Input, Worker, inputs_of
+from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import check, child_names, workloads_of
 from pysedna.sedna.jobs.reconcile import (
     batching,
@@ -55,7 +55,6 @@ from pysedna.sedna.jobs.reconcile import (
     lost_pods,
     pod_upkeep,
     preparation,
-    record_store,
     rollouts,
 )
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, problem_fields, update_status
@@ -64,11 +63,11 @@ from pysedna.sedna.jobs.reconcile.inputs import with_inputs
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.lifecycle import Plan
 from pysedna.sedna.jobs.reconcile.models import add_model_controller
-from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, SiteRecord, edge_nodes, is_for
-from pysedna.sedna.jobs.reconcile.record_store import RecordStore
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, edge_nodes, is_for
+from pysedna.sedna.jobs.reconcile.sites import Sites, earlier_secrets, obsolete_records
 from pysedna.sedna.jobs.reconcile.takeover import outdated_pods, take_over
 from pysedna.sedna.jobs.reconcile.watches import ByJob, watches_of
-from pysedna.sedna.jobs.rollouts.records import REVISION, Rollout, read_rollout, read_site
+from pysedna.sedna.jobs.rollouts.records import REVISION
 from workqueue import ItemExponentialFailureRateLimiter
 
 S = TypeVar("S", bound=Base)
@@ -118,7 +117,7 @@ def add_job_controller(
         while_paused=jobs.while_paused,
         watches=[
             *watches_of(kind, options, owns),
-            *(jobs.records.watches_of_job(kind.resource) if jobs.records else ()),
+            *(jobs.sites.records.watches_of_job(kind.resource) if jobs.sites else ()),
         ],
         workers=options.workers,
         rate_limiter=ItemExponentialFailureRateLimiter(0.005, _RETRY_SECONDS, clock=manager.clock),
@@ -165,7 +164,7 @@ class JobReconciler(Generic[S]):
 
     def __init__(self, manager: Manager, kind: JobKind[S], options: JobOptions, sink: EdgeSink) -> None:
         self.by_job = ByJob(manager, kind)
-        self.records = RecordStore(manager) if kind.lifecycle.has_sites else None
+        self.sites = Sites(manager) if kind.lifecycle.has_sites else None
         self._kind, self._lifecycle, self._options, self._sink = kind, kind.lifecycle, options, sink
         self._recorder = manager.recorder(f"{kind.name.lower()}-controller")
         self._ended: dict[ObjectKey, dict[str, float]] = {}
@@ -176,7 +175,6 @@ class JobReconciler(Generic[S]):
         self._failed: dict[ObjectKey, _Failure] = {}
         self._backoff = ItemExponentialFailureRateLimiter[ObjectKey](1.0, _RETRY_SECONDS, clock=manager.clock)
         self._clock = manager.clock
-        self._epoch: float | None = None
 
     def reconcile(self, obj: dict[str, Any], context: Context) -> Result | None:
         """Bring one job closer to what its spec asks for."""
@@ -188,7 +186,7 @@ class JobReconciler(Generic[S]):
             return None
         stored = self._snapshot(job, now, context)
         snapshot = lost_pods.set_aside(take_over(stored))
-        snapshot, unsaved = self._roll_out(snapshot, context)
+        snapshot, unsaved, recheck = self._roll_out(snapshot, context)
         self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(snapshot)})
 
         plan = self._lifecycle.plan(snapshot)
@@ -214,7 +212,7 @@ class JobReconciler(Generic[S]):
         if failure is not None and failure is not earlier:
             raise failure.write.error.with_traceback(None)  # raise the error, so that it is logged and counted
         retry = max(0.0, failure.due - self._clock.now()) if failure else None
-        timers = [plan.requeue_after, snapshot.replacements.requeue_after, retry]
+        timers = [plan.requeue_after, snapshot.replacements.requeue_after, recheck, retry]
         timers += [snapshot.observed.evictions.requeue_after(), lost_pods.requeue_after(snapshot)]
         waits = [wait for wait in timers if wait is not None]
         return Result(requeue_after=min(waits)) if waits else None
@@ -228,7 +226,7 @@ class JobReconciler(Generic[S]):
         # is sent only if its current generation has already been reconciled.
         if isinstance(job, Job) and job.status.get("observedGeneration") == job.generation:
             snapshot = lost_pods.set_aside(take_over(self._snapshot(job, now, context)))
-            nodes = edge_nodes(rollouts.as_recorded(snapshot) if self.records else snapshot)
+            nodes = edge_nodes(rollouts.as_recorded(snapshot) if self.sites else snapshot)
             self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in nodes})
         pause = self._lifecycle.pause
         update_status(context, self._recorder, seen, lambda stored: pause(stored.get("conditions") or (), now))
@@ -255,8 +253,10 @@ class JobReconciler(Generic[S]):
         options, workers = self._options, self._kind.workers(job, self._options)
         workloads = workloads_of(job, workers, self._lifecycle.workload_kind)
         observed = self._observe(job, workers, now, context)
+        if self.sites is not None:
+            observed = self.sites.with_records(observed, job.object, (worker.model for worker in workers), context)
         found = resolve(
-            [*inputs_of(workers), *_earlier_secrets(observed)],
+            [*inputs_of(workers), *earlier_secrets(observed)],
             lambda kind, name: context.lister(kind).get(ObjectKey(job.namespace, name)),
             options.host_paths,
         )
@@ -300,10 +300,8 @@ class JobReconciler(Generic[S]):
             ended=self._ended[key],
             terminating=self._time(self._terminating, key, (pod for pod in of_workers if pod.deletion_timestamp)),
             evictions=self._count_evictions(job, own),
-            unaccepted=self._time(self._unaccepted, key, filter(is_unaccepted, pods) if self.records else ()),
+            unaccepted=self._time(self._unaccepted, key, filter(is_unaccepted, pods) if self.sites else ()),
             rejections=self._rejections.get(key, {}),
-            records=self.records.of_job(job.object, context) if self.records else {},
-            rollouts=self._rollouts(job.namespace, (worker.model for worker in workers), context),
         )
 
     def _time(
@@ -317,55 +315,25 @@ class JobReconciler(Generic[S]):
         seen[job] = {pod.uid: known.get(pod.uid, now) for pod in pods}
         return {uid: now - since for uid, since in seen[job].items()}
 
-    def _rollouts(self, namespace: str, models: Iterable[str], context: Context) -> dict[str, Rollout]:
-        """Return the rollout of each of these Models that has one, by the name of the Model."""
-        found = {
-            name: read_rollout(self.records.of_model(model, context))
-            for name in models
-            if name and self.records and (model := context.lister(MODEL).get(ObjectKey(namespace, name))) is not None
-        }
-        return {name: rollout for name, rollout in found.items() if rollout is not None}
+    def _roll_out(self, snapshot: JobSnapshot, context: Context) -> tuple[JobSnapshot, list[_Write], float | None]:
+        """Return the snapshot with the templates that the workers should have now, and what has to be tried again.
 
-    def _roll_out(self, snapshot: JobSnapshot, context: Context) -> tuple[JobSnapshot, list[_Write]]:
-        """Choose the template that each serving worker should have now, and store the records that say so.
-
-        If a record cannot be stored, the workers stay as the stored records say. The second result then has the failed
-        write, so that the failure is reported and retried.
+        The second result has the write of a record if that write has failed. The third result is the number of seconds
+        until a failed dry run must be repeated.
         """
-        job, dry_run = snapshot.job.object, partial(_dry_run, context)
         if snapshot.problem is not None:
-            self._pause_sites(job, context)
-            return snapshot, []
+            self._pause_sites(snapshot.job.object, context)
+            return snapshot, [], None
+        dry_run, failed = partial(_dry_run, context), None
         snapshot, unchecked = preparation.with_admitted_cache(snapshot, dry_run)
-        chosen, unsaved = snapshot, []
-        if self.records is not None:
-            chosen = rollouts.with_rollout(snapshot, dry_run, unchecked.problem, self._steady_time())
-        for record in chosen.replacements.records:
-            try:
-                _save(context, job, record)
-            except InformersError as error:
-                key = ObjectKey(job.namespace, record.name)
-                chosen, unsaved = (
-                    rollouts.as_recorded(snapshot),
-                    [_Write("update", REVISION.kind, key, partial(_fail, error))],
-                )
-                break
-        waits = [chosen.replacements.requeue_after, unchecked.retry_after]
-        wait = min((wait for wait in waits if wait is not None), default=None)
-        return replace(chosen, replacements=replace(chosen.replacements, requeue_after=wait)), unsaved
-
-    def _steady_time(self) -> float:
-        """Return the Unix time for the records of sites, which the next manager can use too. This time never jumps."""
-        if self._epoch is None:
-            self._epoch = time.time() - self._clock.now()
-        return self._epoch + self._clock.now()
+        if self.sites is not None:
+            snapshot, failed = self.sites.roll_out(snapshot, dry_run, unchecked.problem, context)
+        unsaved = [] if failed is None else [_Write("update", failed.kind, failed.key, partial(_fail, failed.error))]
+        return snapshot, unsaved, unchecked.retry_after
 
     def _pause_sites(self, job: Object, context: Context) -> None:
-        """Record that the workers of a paused or invalid job cannot be replaced, so that no rollout waits for them."""
-        records = self.records.of_job(job, context) if self.records else {}
-        models = (site.model for site in map(read_site, records.values()) if site is not None)
-        for record in rollouts.paused_records(records, self._rollouts(job.namespace, models, context)):
-            _save(context, job, record)
+        if self.sites is not None:
+            self.sites.pause(job, context)
 
     def _count_evictions(self, job: Job[S], pods: Sequence[Object]) -> Evictions:
         """Update the job's evictions, and record an event for each new eviction, because the evicted pod is deleted."""
@@ -405,7 +373,7 @@ class JobReconciler(Generic[S]):
         if plan.is_expired:
             key = job.object.key
             return [_Write("delete", job.kind, key, partial(resource(self._kind.resource).delete, key, uid=job.uid))]
-        for record in _obsolete_records(snapshot):
+        for record in obsolete_records(snapshot):
             delete = partial(resource(REVISION).delete, record.key, uid=record.uid)
             writes.append(_Write("delete", REVISION.kind, record.key, delete))
         for live, operations in holds.patches(snapshot):
@@ -474,29 +442,9 @@ class JobReconciler(Generic[S]):
             )
 
 
-def _earlier_secrets(observed: Observed) -> list[Input]:
-    """Return an Input for the Secret of each earlier version of a Model that a worker may still get."""
-    sites = filter(None, map(read_site, observed.records.values()))
-    versions = [*(site.version for site in sites), *(rollout.previous for rollout in observed.rollouts.values())]
-    return [Input("", secret=version.credential_name) for version in versions if version and version.credential_name]
-
-
-def _obsolete_records(snapshot: JobSnapshot) -> list[Object]:
-    """Return the records of workers that a valid spec no longer has."""
-    needed = {record.name for record in snapshot.replacements.records}
-    return [each for name, each in snapshot.observed.records.items() if name not in needed and snapshot.problem is None]
-
-
 def _rejections(children: Children) -> dict[str, Problem]:
     found = {write.key.name: problems.of_failed_write(write) for write in children.failed_writes}
     return {name: problem for name, problem in found.items() if problem and problem.reason == problems.REJECTED}
-
-
-def _save(context: Context, job: Object, record: SiteRecord) -> None:
-    """Store the record of a site. Raise Cancelled if the reconcile is about to act on a stale record."""
-    is_written = record.annotations and record_store.save(context, job, record.name, record.stored, record.annotations)
-    if not is_written and record.is_acted_on and record.stored is not None:
-        record_store.confirm(context, record.stored)
 
 
 def _fail(error: Exception) -> None:

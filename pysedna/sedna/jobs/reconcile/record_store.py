@@ -112,7 +112,7 @@ def _unless_stale() -> Iterator[None]:
 
 
 def _is_rollout(record: Object) -> bool:
-    return record.labels.get(RECORD) == "rollout"
+    return bool(record.labels.get(RECORD) == "rollout")
 
 
 def _model_of(record: Object) -> list[ObjectKey]:
@@ -121,8 +121,8 @@ def _model_of(record: Object) -> list[ObjectKey]:
 
 
 def _concerns_all_sites(event: Event) -> bool:
-    def summary(record: Object | None) -> object:
+    def summary(record: Object | None) -> tuple[str, bool] | None:
         rollout = read_rollout(record) if record is not None and _is_rollout(record) else None
-        return None if rollout is None else (rollout.attempt, rollout.halt)
+        return None if rollout is None else (rollout.attempt, rollout.halt is not None)
 
     return summary(event.old) != summary(event.new)

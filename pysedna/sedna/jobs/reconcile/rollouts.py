@@ -46,6 +46,7 @@ from pysedna.sedna.jobs.rollouts.records import (
 )
 
 _CAUSE_LIMIT = 500  # characters
+_LOOK_SECONDS = 1.0  # a new trial may change nothing that would cause an event, so the site is looked at again
 
 
 def with_rollout(snapshot: JobSnapshot, dry_run: DryRun, unchecked: Problem | None, now: float) -> JobSnapshot:
@@ -112,10 +113,8 @@ class _SiteView:
         job, observed, worker = snapshot.job, snapshot.observed, given.worker
         self._given, self._snapshot = given, snapshot
         # An adopted pod can stand in for the Deployment of a service, but only a Deployment can succeed that pod.
-        is_stand_in = given.kind != snapshot.workload_kind
-        self._spec = (
-            replace(given, kind=DEPLOYMENT, name=workload_name(job, worker, DEPLOYMENT)) if is_stand_in else given
-        )
+        as_deployment = replace(given, kind=DEPLOYMENT, name=workload_name(job, worker, DEPLOYMENT))
+        self._spec = given if given.kind == snapshot.workload_kind else as_deployment
         self._deployment = observed.of(DEPLOYMENT).get(given.name)
         self._live = worker_health.live_hash(self._spec, snapshot)
         self._name = record_name(job.object, "-".join(given.slot))
@@ -131,66 +130,65 @@ class _SiteView:
         model = snapshot.references.models.get(worker.model)
         self._version = Version.of(model) if isinstance(model, Model) else None
         of_model = (model.metadata.annotations or {}) if isinstance(model, Model) else {}
-        self._deadline = rules.read_deadline(job.annotations, of_model)
+        deadline = rules.read_deadline(job.annotations, of_model)
+        self._mistake = deadline if isinstance(deadline, Problem) else None
+        self._deadline = rules.DEFAULT_DEADLINE if isinstance(deadline, Problem) else deadline
 
     def stay(self) -> _Result:
         """Return the result for a reconcile that leaves the record as it is."""
         revision = rules.revision_to_run(self._site, self._worker(), self._rollout)
-        return self._result(self._site, revision, SiteRecord(self._name, self._stored, None))
+        workload, record = self._workload_for(self._site, revision), SiteRecord(self._name, self._stored, None)
+        return _Result(self._given, workload, self._is_behind(revision), record)
 
     def advance(self, dry_run: DryRun, unchecked: Problem | None, now: float) -> _Result:
         """Return the result of the site's next step. See `with_rollout` for the parameters."""
-        snapshot, rollout, ticket, worker = self._snapshot, self._rollout, self._ticket, self._worker()
-        site, steps = rules.judge(self._site, worker, rollout, ticket, now), []
-        if rules.awaits_sign_of_life(site, worker, now):
-            if (question := preparation.sign_of_life(self._at(site.version, site), snapshot, dry_run)) is not None:
-                steps.append(question)
-            else:
-                site = rules.judge(site, replace(worker, has_answered=True), rollout, ticket, now)
-        template = (
-            self._live_template(site)
-            if site.good and site.good.spec_hash == worker.live and worker.phase == "ready"
-            else None
-        )
-        self._saved = template or self._saved
-
+        rollout, worker = self._rollout, self._worker()
+        site, question = self._judge(worker, dry_run, now)
         goal, download = rules.goal_of(site, worker, rollout), Preparation()
         if goal is not None:
-            successor = self._at(goal.version, site)
-            download = (
-                preparation.prepare(successor, snapshot, dry_run, run=site.checks)
-                if unchecked is None
-                else Preparation(problem=unchecked)
-            )
-        obstacle = self._deadline if isinstance(self._deadline, Problem) else download.problem
-        site = rules.proceed(site, worker, rollout, ticket, goal, obstacle and _shown(obstacle), now)
+            download = self._prepare(self._at(goal.version, site), site, dry_run, unchecked)
+        site = rules.proceed(site, worker, rollout, self._ticket, goal, download.problem, now)
         revision = rules.revision_to_run(site, worker, rollout)
         if goal == revision:  # the replacement has begun
-            goal, download, obstacle = None, Preparation(), None
+            goal, download = None, Preparation()
 
-        # A worker that was never seen needs no record yet, and the record of a new trial is looked at again soon,
-        # because the trial may change nothing that would cause an event.
-        annotations = None if self._stored is None and worker.live is None else annotations_of(site, self._saved)
-        record = SiteRecord(self._name, self._stored, annotations, is_acted_on=revision.spec_hash != worker.live)
-        result = self._result(site, revision, record)
-        is_new = site.trial is not None and site.trial.spec_hash != (self._site.trial and self._site.trial.spec_hash)
-        if (
-            result.workload is not None
-            and not rules.is_going_back(site)
-            and preparation.is_stuck(result.workload, snapshot)
-        ):
-            # The rolling update has no room, so `desired_children` is about to stop the old pods first.
-            room = preparation.prepare(result.workload, snapshot, dry_run, run=site.checks)
-            steps.append(room)
-            if room.problem is not None:
-                result, obstacle = result._replace(workload=None), obstacle or room.problem
-        steps.append(download)
-        waits = [rules.seconds_left(site, worker, now), 1.0 if is_new else None, *(step.retry_after for step in steps)]
-        return result._replace(
-            problem=self._problem(site, worker, revision, goal, obstacle),
-            download_pods={name: pod for step in steps for name, pod in step.pods.items()},
-            requeue_after=min((wait for wait in waits if wait is not None), default=None),
+        workload, room = self._workload_for(site, revision), Preparation()
+        if workload is not None and not rules.is_going_back(site) and preparation.is_stuck(workload, self._snapshot):
+            room = self._prepare(workload, site, dry_run, unchecked)
+        is_unseen = self._stored is None and worker.live is None  # such a worker needs no record yet
+        annotations = None if is_unseen else annotations_of(site, self._saved)
+        has_begun = site.trial is not None and site.trial.spec_hash != (self._site.trial and self._site.trial.spec_hash)
+        steps = (question, download, room)
+        waits = [rules.seconds_left(site, worker, now), *(step.retry_after for step in steps)]
+        return _Result(
+            self._given,
+            workload if room.problem is None else None,
+            self._is_behind(revision),
+            SiteRecord(self._name, self._stored, annotations, is_acted_on=revision.spec_hash != worker.live),
+            self._problem(site, worker, revision, goal, download.problem or room.problem or self._mistake),
+            {name: pod for step in steps for name, pod in step.pods.items()},
+            min((wait for wait in (*waits, _LOOK_SECONDS if has_begun else None) if wait is not None), default=None),
         )
+
+    def _judge(self, worker: rules.Worker, dry_run: DryRun, now: float) -> tuple[Site, Preparation]:
+        """Return the judged site, and the pods with which its node has yet to show that it is alive.
+
+        If the live template works, this method also saves that template.
+        """
+        site, question = rules.judge(self._site, worker, self._rollout, self._ticket, now), None
+        if rules.awaits_sign_of_life(site, worker, now):
+            question = preparation.sign_of_life(self._at(site.version, site), self._snapshot, dry_run)
+            if question is None:
+                site = rules.judge(site, replace(worker, has_answered=True), self._rollout, self._ticket, now)
+        if site.good is not None and site.good.spec_hash == worker.live and worker.phase == "ready":
+            self._saved = self._live_template(site) or self._saved
+        return site, question or Preparation()
+
+    def _prepare(self, successor: Workload, site: Site, dry_run: DryRun, unchecked: Problem | None) -> Preparation:
+        if (problem := self._mistake or unchecked) is not None:
+            return Preparation(problem=Problem(problem.reason, _shown(problem.message)))
+        found = preparation.prepare(successor, self._snapshot, dry_run, run=site.checks)
+        return replace(found, problem=found.problem and Problem(found.problem.reason, _shown(found.problem.message)))
 
     def _is_renumbered(self) -> bool:
         """Return whether the live worker belongs to another entry of the job's list of workers by now.
@@ -214,10 +212,10 @@ class _SiteView:
             live=live,
             state=health.state,
             phase=health.phase,
-            cause=_shown(Problem("", health.cause)).message,
+            cause=_shown(health.cause),
             pods=health.pods,
             has_probe=health.has_probe,
-            deadline=rules.DEFAULT_DEADLINE if isinstance(self._deadline, Problem) else self._deadline,
+            deadline=self._deadline,
             is_bare_pod=self._spec.kind == POD,
             can_save=self._deployment is not None or any(self._at(each, site).spec_hash == live for each in versions),
         )
@@ -235,13 +233,12 @@ class _SiteView:
         if self._deployment is not None:
             return dict(self._deployment.to_dict()["spec"]["template"])
         built = self._at(site.version, site)
-        return (
-            template_of(self._snapshot.job, built, self._snapshot.references) if built.spec_hash == self._live else None
-        )
+        if built.spec_hash != self._live:
+            return None
+        return template_of(self._snapshot.job, built, self._snapshot.references)
 
-    def _result(self, site: Site, revision: Revision, record: SiteRecord) -> _Result:
-        is_behind = labels.template_part(revision.spec_hash) != labels.template_part(self._spec.spec_hash)
-        return _Result(self._given, self._workload_for(site, revision), is_behind, record)
+    def _is_behind(self, revision: Revision) -> bool:
+        return labels.template_part(revision.spec_hash) != labels.template_part(self._spec.spec_hash)
 
     def _workload_for(self, site: Site, revision: Revision) -> Workload | None:
         """Return the workload that has this revision, or None if only the running worker has it."""
@@ -275,11 +272,8 @@ class _SiteView:
     ) -> Problem | None:
         """Return why the worker does not run the template for the current spec and Model."""
         failure, back = site.failure, None
-        if (
-            failure is not None
-            and site.good is not None
-            and site.good.spec_hash == running.spec_hash != failure.spec_hash
-        ):
+        is_good = site.good is not None and site.good.spec_hash == running.spec_hash
+        if failure is not None and is_good and failure.spec_hash != running.spec_hash:
             back = Problem(ROLLED_BACK, f"went back to the template that last worked, because {failure.cause}")
             if failure.rollback_cause and site.state != "Serving":
                 message = f"{failure.cause}; the template that last worked fails too: {failure.rollback_cause}"
@@ -293,7 +287,7 @@ class _SiteView:
         return combine([back, obstacle])
 
 
-def _shown(problem: Problem) -> Problem:
-    """Return a problem whose message is fit for a record, from which it gets into statuses, Events and pages."""
-    message = redact(problem.message)
-    return Problem(problem.reason, message if len(message) <= _CAUSE_LIMIT else message[: _CAUSE_LIMIT - 3] + "...")
+def _shown(message: str) -> str:
+    """Return a message that is fit for a record, from which the message gets into statuses, Events and pages."""
+    message = redact(message)
+    return message if len(message) <= _CAUSE_LIMIT else message[: _CAUSE_LIMIT - 3] + "..."

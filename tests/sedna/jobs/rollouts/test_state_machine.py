@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field, replace
+from typing import TypeVar
 
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
@@ -19,6 +20,7 @@ from pysedna.sedna.jobs.rollouts import site as rules
 from pysedna.sedna.jobs.rollouts import waves
 from pysedna.sedna.jobs.rollouts.records import Revision, Rollout, Site, State
 
+T = TypeVar("T")
 SITES = st.integers(0, 7)
 AGES = st.sampled_from([0, 0, 0, 1, 2, 5])  # how many changes a cache has not seen
 URLS = st.sampled_from(["good1", "good2", "good3", "crash1", "crash2", "hang", "expired"])
@@ -57,7 +59,7 @@ class Node:
         return rules.Worker(with_version(latest), with_version, self.live, state, phase, "it crashes")
 
 
-def older(history: list, age: int):  # type: ignore[no-untyped-def,type-arg]
+def older(history: list[T], age: int) -> T:
     return history[max(0, len(history) - 1 - age)]
 
 
@@ -179,7 +181,8 @@ class Fleet(RuleBasedStateMachine):
 
     @invariant()
     def a_bad_model_stops_only_one_site_in_each_attempt(self) -> None:
-        assert max(self.victims.values(), default=0) <= 1 and not self.victims["no ticket"]
+        assert max(self.victims.values(), default=0) <= 1
+        assert not self.victims["no ticket"]
 
     def teardown(self) -> None:
         """A good model reaches every site that is online and not paused, once the user has skipped the stuck sites."""
@@ -191,7 +194,9 @@ class Fleet(RuleBasedStateMachine):
         reachable = [node for node in self.nodes.values() if node.is_online and not node.is_paused]
         for _ in range(150):
             self.run(rounds=1)
-            assert (rollout := self.rollouts[-1]) is not None and rollout.halt is None
+            rollout = self.rollouts[-1]
+            assert rollout is not None
+            assert rollout.halt is None
             held = [name for name in rollout.tickets if self.nodes[name] not in reachable]
             if stuck := tuple(name for name in held if self.nodes[name].records[-1].trial is not None):
                 self.request = waves.Resume(rollout.attempt, stuck)

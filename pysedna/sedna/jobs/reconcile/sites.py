@@ -1,0 +1,87 @@
+"""The I/O of a job's reconcile for the job's sites: reads their records, lets `rollouts` decide, and stores the result.
+
+A record is stored before the worker is changed, and a worker is never changed because of a stale record.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+
+from informers import InformersError, Object, ObjectKey
+from pysedna.controller import Context, FailedWrite, Manager
+from pysedna.sedna.api.common import MODEL
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.worker import Input
+from pysedna.sedna.jobs.reconcile import record_store, rollouts
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, SiteRecord
+from pysedna.sedna.jobs.reconcile.preparation import DryRun
+from pysedna.sedna.jobs.reconcile.record_store import RecordStore
+from pysedna.sedna.jobs.rollouts.records import REVISION, Rollout, read_rollout, read_site
+
+
+class Sites:
+    """The sites of all jobs of one kind."""
+
+    def __init__(self, manager: Manager) -> None:
+        self.records, self._clock = RecordStore(manager), manager.clock
+        self._epoch: float | None = None
+
+    def with_records(self, observed: Observed, job: Object, models: Iterable[str], context: Context) -> Observed:
+        """Return `observed` with the records of the job's sites, and with the rollouts of the named Models."""
+        records = self.records.of_job(job, context)
+        return replace(observed, records=records, rollouts=self._rollouts(job.namespace, models, context))
+
+    def roll_out(
+        self, snapshot: JobSnapshot, dry_run: DryRun, unchecked: Problem | None, context: Context
+    ) -> tuple[JobSnapshot, FailedWrite | None]:
+        """Store the next records of a job's sites, and return the result of `rollouts.with_rollout`.
+
+        If a record cannot be stored, the workers stay as the stored records say, and the failed write is returned too.
+        """
+        job, chosen = snapshot.job.object, rollouts.with_rollout(snapshot, dry_run, unchecked, self._now())
+        for record in chosen.replacements.records:
+            try:
+                _save(context, job, record)
+            except InformersError as error:
+                failed = FailedWrite("update", REVISION.kind, ObjectKey(job.namespace, record.name), error, False)
+                return rollouts.as_recorded(snapshot), failed
+        return chosen, None
+
+    def pause(self, job: Object, context: Context) -> None:
+        """Record that the workers of a paused or invalid job cannot be replaced, so that no rollout waits for them."""
+        records = self.records.of_job(job, context)
+        models = (site.model for site in map(read_site, records.values()) if site is not None)
+        for record in rollouts.paused_records(records, self._rollouts(job.namespace, models, context)):
+            _save(context, job, record)
+
+    def _rollouts(self, namespace: str, names: Iterable[str], context: Context) -> Mapping[str, Rollout]:
+        models = [context.lister(MODEL).get(ObjectKey(namespace, name)) for name in names if name]
+        found = {model.name: read_rollout(self.records.of_model(model, context)) for model in models if model}
+        return {name: rollout for name, rollout in found.items() if rollout is not None}
+
+    def _now(self) -> float:
+        """Return the Unix time, which the next manager can use too. This time does not jump with the system's clock."""
+        if self._epoch is None:
+            self._epoch = time.time() - self._clock.now()
+        return self._epoch + self._clock.now()
+
+
+def earlier_secrets(observed: Observed) -> list[Input]:
+    """Return an Input for the Secret of each earlier version of a Model that a worker may still get."""
+    sites = filter(None, map(read_site, observed.records.values()))
+    versions = [*(site.version for site in sites), *(rollout.previous for rollout in observed.rollouts.values())]
+    return [Input("", secret=version.credential_name) for version in versions if version and version.credential_name]
+
+
+def obsolete_records(snapshot: JobSnapshot) -> list[Object]:
+    """Return the records of workers that a valid spec no longer has."""
+    needed = {record.name for record in snapshot.replacements.records}
+    return [each for name, each in snapshot.observed.records.items() if name not in needed and snapshot.problem is None]
+
+
+def _save(context: Context, job: Object, record: SiteRecord) -> None:
+    is_written = record.annotations and record_store.save(context, job, record.name, record.stored, record.annotations)
+    if not is_written and record.is_acted_on and record.stored is not None:
+        record_store.confirm(context, record.stored)
