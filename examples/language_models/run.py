@@ -34,6 +34,7 @@ HERE = Path(__file__).resolve().parent
 PYSEDNA = [sys.executable, "-m", "pysedna"]
 IMAGES = {"transformers": ["transformers"], "edge-server": ["python", str(HERE / "edge_server.py")]}
 SEDNA = "sedna.io/v1alpha1"
+WAITS = ("WorkersUnavailable", "Downloading", "WaitingForWave")  # the reasons that need no attention
 NEW_MODEL = "HuggingFaceTB/SmolLM2-360M-Instruct"
 # Each line has a question, and the words of which a right answer contains one.
 QUESTIONS = dict(re.findall(r"(.*\?) (.*)", (HERE / "questions.txt").read_text()))
@@ -73,7 +74,7 @@ class Service:
                 if line and line != self.last_shown:
                     console.print(f"  {line}", style="dim")
                     self.last_shown = line
-                if status.get("failed") or status.get("reason") not in (None, "WorkersUnavailable", "Downloading"):
+                if status.get("failed") or status.get("reason") not in (None, *WAITS):
                     sys.exit(f"A worker cannot start. The logs of the pods and the manager are in {self.directory}.")
                 if done:
                     return
