@@ -11,6 +11,7 @@ longer exists, or when a user skips the site. So a stale record can only delay t
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -54,7 +55,9 @@ def decide(
     :param limit: how many sites may be replaced at a time after the first wave. With 0, no ticket is issued.
     :param now: the Unix time.
     """
-    if rollout is None or rollout.version != version:
+    if rollout is None:
+        rollout = _first(version, sites, now)
+    elif rollout.version != version:
         rollout = _start(rollout, version, now)
     elif resume is not None and resume.attempt == rollout.attempt:
         skipped = tuple(sorted({*rollout.skipped, *resume.skip}))
@@ -119,10 +122,22 @@ def read_resume(annotations: Mapping[str, str], rollout: Rollout | None, sites: 
     return Resume(attempt, tuple(skip))
 
 
-def _start(earlier: Rollout | None, version: Version, now: float) -> Rollout:
+def _first(version: Version, sites: Sites, now: float) -> Rollout:
+    """Return the rollout of a Model that has no record.
+
+    The Model may have been deleted and created again in the middle of a rollout. So the tickets that are in use or have
+    failed, and the last good version, are taken from the sites.
+    """
+    failed = {name: site.failure.ticket for name, site in sites.items() if site.failure and site.failure.ticket}
+    in_use = {name: site.ticket for name, site in sites.items() if site.ticket and site.trial}
+    served = Counter(site.good.version for site in sites.values() if site.good and site.good.version != version)
+    previous = next((each for each, _ in served.most_common()), None)
+    attempt = _next_attempt(None, now)
+    return Rollout(version=version, attempt=attempt, since=now, previous=previous, tickets={**failed, **in_use})
+
+
+def _start(earlier: Rollout, version: Version, now: float) -> Rollout:
     """Return the rollout of a new version. The sites that an earlier rollout is still replacing keep their places."""
-    if earlier is None:
-        return Rollout(version=version, attempt=_next_attempt(None, now), since=now)
     previous = earlier.version if earlier.is_proven and earlier.halt is None else earlier.previous
     attempt = _next_attempt(earlier, now)
     return Rollout(version=version, attempt=attempt, since=now, previous=previous, tickets=earlier.tickets)

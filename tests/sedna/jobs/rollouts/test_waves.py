@@ -9,8 +9,8 @@ import pytest
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.rollouts.waves import MAX_UNAVAILABLE, RESUME, read_limit
 from pysedna.testing.convergence.process import Crash
-from tests.sedna.jobs import world
-from tests.sedna.jobs.rollouts.fleet import REVISION, Fleet, waiting
+from tests.sedna.jobs import make, world
+from tests.sedna.jobs.rollouts.fleet import REVISION, STORE, Fleet, waiting
 
 PAUSED = "pysedna.io/paused"
 
@@ -298,3 +298,16 @@ def test_the_limit_holds_if_the_manager_is_killed_after_each_record(
     fleet.ship(url)
     fleet.until(restart_until_the_end)
     assert (fleet.fewest, len(kills) > 5) == (2, True)
+
+
+@pytest.mark.parametrize(("url", "rollout"), [("hang", "0/4 Running"), ("crash", "0/4 Halted")])
+def test_a_model_that_is_created_again_goes_on_where_its_rollout_was(fleet: Fleet, url: str, rollout: str) -> None:
+    fleet.ship(url)
+    fleet.pass_time(40)
+    fleet.cluster.delete(world.MODEL, "little")
+    fleet.cluster.create(make.model("little", STORE + url))
+    fleet.pass_time(1)
+    fleet.add_site(3)
+    fleet.pass_time(40)
+    assert (models(fleet)[1:3], fleet.rollout()) == (["v1", "v1"], rollout)
+    assert models(fleet)[3] == ("v1" if url == "crash" else None)
