@@ -24,9 +24,20 @@ from pysedna.sedna.jobs.children.worker import Worker
 
 
 def deployment(
-    job: Job[Any], name: str, worker: Worker, template: Mapping[str, Any], *, spec_hash: str, recreate: bool
+    job: Job[Any],
+    name: str,
+    worker: Worker,
+    template: Mapping[str, Any],
+    *,
+    spec_hash: str,
+    recreate: bool,
+    deadline: int | None,
 ) -> dict[str, Any]:
-    """Return the Deployment of one worker. With `recreate`, the old pod is stopped before a new pod starts."""
+    """Return the Deployment of one worker.
+
+    :param recreate: stop the old pod before a new pod starts.
+    :param deadline: the seconds after which Kubernetes reports that the rollout is stuck, or None for the default.
+    """
     selector = {
         **labels.selector(job, worker.type, worker.index),
         labels.APP: names.app_label(job.name, worker.type),
@@ -38,6 +49,7 @@ def deployment(
         "metadata": labels.metadata(job, name, own_labels),
         "spec": {
             **({} if worker.replicas is None else {"replicas": worker.replicas}),
+            **({} if deadline is None else {"progressDeadlineSeconds": deadline}),
             "selector": {"matchLabels": selector},
             "strategy": {"type": "Recreate"} if recreate else {"type": "RollingUpdate"},
             "template": template,
@@ -48,10 +60,10 @@ def deployment(
 def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
     """Return the live Deployment, updated to match the desired Deployment.
 
-    The number of replicas is always updated. The template and the strategy are updated in only two cases. One is that
-    the worker's spec has changed, so that the two Deployments have different spec hashes. The other is that a policy
-    rejects the live Deployment's pods for mounting the node's model cache. The selector is immutable, so it is kept.
-    Whatever other clients have added outside the template is kept too.
+    The number of replicas is always updated. The template, the strategy and the deadline are updated in only two cases.
+    One is that the worker's spec has changed, so that the two Deployments have different spec hashes. The other is that
+    a policy rejects the live Deployment's pods for mounting the node's model cache. The selector is immutable, so it is
+    kept. Whatever other clients have added outside the template is kept too.
     """
     desired_metadata, count = desired["metadata"], desired["spec"].get("replicas", _replicas_after_hold(live))
     is_current = template_hash(live, kind) == desired_metadata["labels"][labels.hash_label(kind)]
@@ -66,6 +78,8 @@ def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, 
     metadata["annotations"] = {**(metadata.get("annotations") or {}), **desired_metadata["annotations"]}
     spec, strategy = result["spec"], desired["spec"]["strategy"]
     spec["template"] = desired["spec"]["template"]
+    if (deadline := desired["spec"].get("progressDeadlineSeconds")) is not None:
+        spec["progressDeadlineSeconds"] = deadline
     if is_recreated(desired):
         spec["template"] = _as_new_revision(spec["template"], live)
     if (spec.get("strategy") or {}).get("type") != strategy["type"]:

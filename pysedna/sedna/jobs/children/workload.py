@@ -43,7 +43,7 @@ class Workload:
 
     A rollout sets the other fields. `version` takes the place of the current version of the worker's Model. `keep` is
     the spec hash of the template whose downloads must stay on the node. `saved` is a complete pod template from an
-    earlier spec, which is used as it is.
+    earlier spec, which is used as it is. `deadline` is the number of seconds that a new pod may take to become ready.
     """
 
     kind: GroupVersionKind
@@ -55,6 +55,7 @@ class Workload:
     version: Version | None = None
     keep: str | None = None
     saved: Mapping[str, Any] | None = None
+    deadline: int | None = None
 
     @property
     def slot(self) -> labels.Slot:
@@ -222,4 +223,12 @@ def _manifest(job: Job[Any], workload: Workload, storage: Storage) -> dict[str, 
     if workload.kind == POD:
         return bare_pod(job, workload.name, template)
     recreate = workload.is_recreated(job)
-    return deployment(job, workload.name, worker, template, spec_hash=workload.spec_hash, recreate=recreate)
+    return deployment(
+        job,
+        workload.name,
+        worker,
+        template,
+        spec_hash=workload.spec_hash,
+        recreate=recreate,
+        deadline=workload.deadline,
+    )

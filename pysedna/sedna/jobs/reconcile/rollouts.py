@@ -223,7 +223,8 @@ class _SiteView:
     def _at(self, version: Version | None, site: Site) -> Workload:
         """Return the workload for the job's spec and a version of the Model."""
         workload = self._spec if version == self._version else with_version(self._spec, version, self._snapshot)
-        return replace(workload, keep=site.good.spec_hash if site.good is not None else self._live or "")
+        keep = site.good.spec_hash if site.good is not None else self._live or ""
+        return replace(workload, keep=keep, deadline=int(self._deadline))
 
     def _live_template(self, site: Site) -> Mapping[str, Any] | None:
         """Return the template that the worker runs, or None if the template is unknown.

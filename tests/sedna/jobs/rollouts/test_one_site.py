@@ -139,6 +139,7 @@ def test_a_worker_that_is_not_ready_by_the_deadline_goes_back(
     fleet.ship("hang")
     fleet.pass_time(deadline - 5)
     assert fleet.serving() == {}
+    assert (fleet.cluster.find(world.DEPLOYMENT, EDGE) or {})["spec"]["progressDeadlineSeconds"] == deadline
     fleet.pass_time(15)
     assert fleet.serving() == {0: "v1"}
     assert f"not ready after {deadline} s" in fleet.site(0)["message"]
