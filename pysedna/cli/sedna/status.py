@@ -12,7 +12,7 @@ from pysedna.cli.sedna.plugins import Installed, inspect_controllers
 
 if TYPE_CHECKING:
     from informers import Client
-    from pysedna.sedna.status.snapshot import Finding
+    from pysedna.sedna.status.snapshot import Finding, Rollout
 
 INTERVAL = 5.0
 
@@ -48,15 +48,15 @@ def command(
     with one_line_errors(), connect(kubeconfig, context) as client:
         if watch:
             _watch(client, installed, namespaces, lease_namespace, as_json)
-        findings, text = _check(client, installed, namespaces, lease_namespace, as_json)
+        findings, _, text = _check(client, installed, namespaces, lease_namespace, as_json)
     click.echo(text)
     raise click.exceptions.Exit(1 if findings else 0)
 
 
 def _check(
     client: "Client", installed: Installed, namespaces: Sequence[str], lease_namespace: str | None, as_json: bool
-) -> tuple[list["Finding"], str]:
-    """Read the cluster, and return the findings and the text to print."""
+) -> tuple[list["Finding"], Sequence["Rollout"], str]:
+    """Read the cluster, and return the findings, the rollouts and the text to print."""
     from informers import ForbiddenError
     from pysedna.sedna.status.cluster_view import read_cluster, server_time
     from pysedna.sedna.status.diagnose import diagnose
@@ -71,8 +71,9 @@ def _check(
         raise Failure(f"{error}{hint}") from error
     findings = [*diagnose(snapshot, now), *_broken_plugins(installed)]
     if as_json:
-        return findings, to_json(snapshot, findings).decode()
-    return findings, describe(snapshot, findings, now, min(shutil.get_terminal_size().columns, 100))
+        return findings, snapshot.rollouts, to_json(snapshot, findings).decode()
+    width = min(shutil.get_terminal_size().columns, 100)
+    return findings, snapshot.rollouts, describe(snapshot, findings, now, width)
 
 
 def _broken_plugins(installed: Installed) -> Iterator["Finding"]:
@@ -92,14 +93,14 @@ def _broken_plugins(installed: Installed) -> Iterator["Finding"]:
 def _watch(
     client: "Client", installed: Installed, namespaces: Sequence[str], lease_namespace: str | None, as_json: bool
 ) -> NoReturn:
-    """Print the findings whenever they change. If the cluster cannot be read, print the error and try again later."""
+    """Print the findings and rollouts whenever they change. If the cluster cannot be read, say so and try again."""
     from informers import InformersError
 
     last: object = None
     while True:
         found: object
         try:
-            found, text = _check(client, installed, namespaces, lease_namespace, as_json)
+            *found, text = _check(client, installed, namespaces, lease_namespace, as_json)
         except (InformersError, Failure) as error:
             found = str(error)
             if found != last:

@@ -22,6 +22,7 @@ from informers.objects import rfc3339, unix_time
 from pysedna.sedna.api import KINDS
 from pysedna.sedna.api.common import CATEGORY, DATASET, GROUP, MODEL
 from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.rollouts.records import RECORD, REVISION
 from pysedna.sedna.status.observe import (
     JobRows,
     Pairs,
@@ -32,6 +33,7 @@ from pysedna.sedna.status.observe import (
     stopping_pods,
     warnings_of,
 )
+from pysedna.sedna.status.sites import rollouts_of, setbacks_of
 from pysedna.sedna.status.snapshot import Leader, Node, Server, Snapshot, Unreadable
 
 LEASE = ObjectKey("pysedna-system", "pysedna-manager")
@@ -50,13 +52,13 @@ def read_cluster(
     *,
     lease_namespace: str | None = None,
 ) -> Snapshot:
-    """Read the jobs, their pods, the nodes and the managers' Lease, and return them as a snapshot.
+    """Read the jobs, their pods, the rollouts, the nodes and the managers' Lease, and return them as a snapshot.
 
     Blocks until the Lease is renewed or expires.
 
     Raises the errors of the Kubernetes client if pods or the jobs of Sedna's built-in kinds cannot be read. A plug-in
-    may add more job kinds. If the user is not allowed to list such a kind, the kind is reported in
-    `Snapshot.unchecked`. Anything else that cannot be read is left out of the snapshot.
+    may add more job kinds. If the user is not allowed to list such a kind, or the records of rollouts, the kind is
+    reported in `Snapshot.unchecked`. Anything else that cannot be read is left out of the snapshot.
 
     :param job_kinds: the kinds that the cluster is expected to serve. Other job kinds in the category `sedna` are read
         too, because the manager may have plug-ins that are not installed on this machine.
@@ -85,6 +87,12 @@ def read_cluster(
         pods = _read(client, POD, namespaces, label)
         workers += pods
         pairs += [(job, [pod for pod in pods if _belongs(pod, job, label)]) for job in jobs]
+    try:
+        revisions = _read(client, REVISION, namespaces, RECORD)
+        models = _read(client, MODEL, namespaces) if revisions else []
+    except ForbiddenError as error:
+        revisions, models = [], []
+        unchecked.append(Unreadable(" ".join(REVISION), "", str(error)))
     rows = JobRows()
     found = rows.update(pairs, {}, now)
     if is_stuck(found, now):
@@ -98,6 +106,8 @@ def read_cluster(
         datasets=datasets_of(_datasets(client, namespaces), found),
         stopping=stopping_pods(workers, [kind.kind for kind in kinds]),
         unchecked=tuple(unchecked),
+        rollouts=rollouts_of(revisions, models),
+        setbacks=setbacks_of(revisions),
     )
 
 
@@ -144,7 +154,7 @@ def read_warnings(client: Client, namespaces: Sequence[str]) -> Warnings:
 
 def _read(client: Client, kind: tuple[str, str], namespaces: Sequence[str], label: str | None = None) -> list[Object]:
     # Keep the managedFields of a job, because they show when the job was edited.
-    resource = client.resource(kind).with_managed_fields(kind not in (POD, DATASET))
+    resource = client.resource(kind).with_managed_fields(kind not in (POD, DATASET, MODEL, REVISION))
     return [obj for place in namespaces or (None,) for obj in resource.iterate(namespace=place, label_selector=label)]
 
 

@@ -2,7 +2,7 @@
 
 Each problem is described by a `Finding`. There is one finding per cause, regardless of how many jobs the cause affects.
 The module `causes` explains the problems of a single job, and `diagnose` merges the findings of all jobs. `diagnose`
-also adds the problems of the API server, the managers and the nodes, and the findings of the module `overdue`.
+also adds the problems of the API server, the managers and the nodes, and the findings of `rollouts` and `overdue`.
 """
 
 from __future__ import annotations
@@ -14,8 +14,10 @@ from msgspec.structs import replace
 from informers.objects import rfc3339, unix_time
 from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
+from pysedna.sedna.jobs.rollouts.records import REVISION
 from pysedna.sedna.status.causes import causes, lost_node
 from pysedna.sedna.status.overdue import overdue
+from pysedna.sedna.status.rollouts import rollout_findings, without_symptoms
 from pysedna.sedna.status.snapshot import ENDED, ControllerLoad, Finding, Link, Server, Snapshot
 
 LEADERLESS = 30.0  # seconds after which a missing leader is reported; a normal change of leaders takes less time
@@ -35,13 +37,16 @@ def diagnose(snapshot: Snapshot, now: float) -> list[Finding]:
         # to that moment, because the jobs may have made progress since then.
         now = min(now, unix_time(snapshot.api.since, now))
     nodes = {node.name: node for node in snapshot.nodes}
-    found: dict[str, Finding] = {}
+    found = {finding.id: finding for finding in rollout_findings(snapshot)}
+    snapshot = without_symptoms(snapshot)
     for job in snapshot.jobs:
         for finding in causes(job, nodes, now):
             _add(found, finding)
     for finding in (*_managers(snapshot, now), *_nodes(snapshot, now), *_datasets(snapshot), *_unchecked(snapshot)):
         _add(found, finding)
     explained = [job for finding in found.values() for job in finding.jobs]
+    # A site that is being replaced has its own deadline, after which the site goes back.
+    explained += [site.job for rollout in snapshot.rollouts for site in rollout.replacing]
     for finding in overdue(snapshot, explained, now):
         _add(found, finding)
 
@@ -110,12 +115,14 @@ def _unreadable(api: Server) -> Iterator[Finding]:
 
 
 def _unchecked(snapshot: Snapshot) -> Iterator[Finding]:
-    """Yield a finding for each job kind that the user is not allowed to list.
+    """Yield a finding for each kind that the user is not allowed to list.
 
-    Without such a finding, the user would conclude that the jobs of that kind are healthy.
+    Without such a finding, the user would conclude that the jobs of that kind, or the rollouts, are healthy.
     """
     for kind in snapshot.unchecked:
         title = f"Jobs of the kind {kind.name} were not checked"
+        if kind.name == " ".join(REVISION):
+            title = "The rollouts of Models were not checked"
         advice = "Ask for the permission to list them, or use --namespace to check a namespace in which you have it."
         yield Finding(title, title, kind.message, advice, ("kubectl", "auth", "can-i", "--list"), kind.since)
 

@@ -15,9 +15,10 @@ from msgspec.structs import replace
 from informers import Client, InformersError, InformerStatus, Object, SharedInformerFactory, SyncError
 from informers.objects import rfc3339
 from pysedna.controller import EventRecord, Manager
-from pysedna.sedna.api.common import DATASET
+from pysedna.sedna.api.common import DATASET, MODEL
 from pysedna.sedna.edge.claims import NodeStatus
 from pysedna.sedna.jobs.reconcile.controller import cached_jobs, cached_pods
+from pysedna.sedna.jobs.rollouts.records import RECORD, REVISION
 from pysedna.sedna.status.cluster_view import BRIEFLY, read_warnings
 from pysedna.sedna.status.observe import (
     JobRows,
@@ -33,6 +34,7 @@ from pysedna.sedna.status.observe import (
     stopping_pods,
 )
 from pysedna.sedna.status.samples import INTERVAL, Samples
+from pysedna.sedna.status.sites import rollouts_of, setbacks_of
 from pysedna.sedna.status.snapshot import Dataset, Event, Job, Leader, Link, Server, Snapshot, ThisManager, Unreadable
 from pysedna.sedna.status.web import StatusPage
 
@@ -100,6 +102,7 @@ class ManagerView:
             pairs = cached_jobs(self._manager)
             jobs = self._with_edits(self._jobs(pairs, now, may_ask=api.ok), pairs, may_ask=api.ok)
             kinds = [controller.kind[1] for controller in self._manager.controllers()]
+            revisions, models = self._records() if api.synced else ([], [])
             return Snapshot(
                 cluster=urlsplit(self._manager.client.server).hostname or "",
                 api=api,
@@ -116,6 +119,8 @@ class ManagerView:
                 manager=ThisManager(self._manager.identity, version("pysedna")),
                 datasets=self._datasets(jobs) if api.synced else (),
                 stopping=stopping_pods(cached_pods(self._manager), kinds) if api.synced else (),
+                rollouts=rollouts_of(revisions, models),
+                setbacks=setbacks_of(revisions),
             )
 
     def _sample(self) -> None:
@@ -141,6 +146,13 @@ class ManagerView:
         if not is_cached and not any(job.round for job in jobs):
             return ()
         return datasets_of(self._manager.informers.informer(DATASET).lister.list(), jobs)
+
+    def _records(self) -> tuple[list[Object], list[Object]]:
+        """Return the cached records of rollouts, and the Models. Both caches belong to the controller of Models."""
+        if not any(controller.kind == MODEL for controller in self._manager.controllers()):
+            return [], []
+        informer = self._manager.informers.informer
+        return informer(REVISION, label_selector=RECORD).lister.list(), informer(MODEL).lister.list()
 
     def _with_edits(self, jobs: Sequence[Job], pairs: Pairs, *, may_ask: bool) -> tuple[Job, ...]:
         """Return the jobs, and fill in the field `edited` of each job whose status lags behind its spec.

@@ -22,6 +22,7 @@ from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.edge.disconnections import disconnected_nodes
 from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.children.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
     eviction_message,
@@ -34,6 +35,7 @@ from pysedna.sedna.jobs.children.pod_state import (
 from pysedna.sedna.jobs.children.problems import EVICTED
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.lifecycle import WAITS
+from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.status.snapshot import (
     TERMINATING,
     Condition,
@@ -64,6 +66,7 @@ ROLES = {
     "fe": "feature extraction worker",
 }
 STUCK = 30.0
+_STILL_SERVES = "worker still serves"  # in the condition Running of a service whose edit has not been applied
 _STATES: Mapping[PodState, WorkerState] = {
     PodState.WAITING: "starting",
     PodState.STOPPING: "starting",  # a terminating pod is about to be replaced
@@ -109,6 +112,8 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
     mine = [pod for pod in pods if pod.labels.get(labels.uid_label(obj.kind)) == obj.uid]
     if status.get("phase") == "Running" and not status.get("reason") and not has_new_spec(obj):
         mine = [pod for pod in mine if pod.deletion_timestamp is None]  # the job has gone on without these pods
+    downloads = [pod for pod in mine if is_download_pod(pod, obj.kind) and pod_state(pod) is PodState.WAITING]
+    mine = [pod for pod in mine if not is_download_pod(pod, obj.kind)]
     workers = _workers(obj.kind, _current(obj.kind, mine), warnings, now)
     round = None
     if stored and stored[-1].get("stage"):
@@ -133,6 +138,7 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
         deleted=str(obj.deletion_timestamp or ""),
         finalizers=tuple(obj.finalizers) if obj.deletion_timestamp else (),
         paused=is_paused(obj),
+        downloads=tuple(_worker(pod, "download", {}, now) for pod in downloads),
     )
 
 
@@ -259,7 +265,8 @@ def _state(status: Mapping[str, Any], conditions: Sequence[Condition], created: 
     running = next((condition for condition in reversed(conditions) if condition.type in ("Running", "Training")), None)
     if running is None:
         return "starting", created
-    return "running" if running.status == "True" else "starting", running.since or created
+    serves = running.status == "True" or _STILL_SERVES in running.message
+    return "running" if serves else "starting", running.since or created
 
 
 def _round(obj: Object, conditions: Sequence[Mapping[str, Any]]) -> Round:
@@ -299,12 +306,15 @@ def _stage(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, C
     The module `causes` reports conditions of the type Pending as problems. So if the reason indicates a problem, the
     returned condition gets the type Pending. The type stays unchanged if the reason is part of normal operation (such
     as WorkersStarting), or if a worker already shows the same reason.
+
+    A job whose inference worker serves is running, whatever the job is waiting for.
     """
     condition = _condition(last)
     known = {"", "WorkersStarting", "WaitingForResult", *WAITS, *(worker.reason for worker in workers)}
+    serves = any((worker.type, worker.state) == (INFERENCE, "running") for worker in workers)
     if last["type"] != stages.FAILED and condition.reason not in known:
-        return "starting", replace(condition, type="Pending")
-    return "starting" if last["type"] in (stages.READY, stages.STARTING) else "running", condition
+        return "running" if serves else "starting", replace(condition, type="Pending")
+    return "starting" if last["type"] in (stages.READY, stages.STARTING) and not serves else "running", condition
 
 
 def _current(kind: str, pods: Sequence[Object]) -> list[Object]:

@@ -12,14 +12,28 @@ import math
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from msgspec.structs import replace
+
 from informers.objects import rfc3339, unix_time
 from pysedna.sedna.api import KINDS
 from pysedna.sedna.edge import stages
+from pysedna.sedna.jobs.children.problems import DOWNLOADING
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.edge_controller import HOT_UPDATE_SECONDS
 from pysedna.sedna.jobs.learning.trigger import earliest_start, is_met, training_samples
-from pysedna.sedna.status.causes import SEE_EVENTS, job_finding, worker_finding, worker_name
-from pysedna.sedna.status.snapshot import ENDED, Dataset, Finding, Job, Node, Round, Snapshot, StoppingPod, Training
+from pysedna.sedna.status.causes import HELD, SEE_EVENTS, job_finding, worker_finding, worker_name
+from pysedna.sedna.status.snapshot import (
+    ENDED,
+    Dataset,
+    Finding,
+    Job,
+    Node,
+    Round,
+    Snapshot,
+    StoppingPod,
+    Training,
+    Worker,
+)
 
 # The time limits, in seconds.
 STOP = 30.0  # for a pod to disappear after its grace period
@@ -79,9 +93,10 @@ def _waits(snapshot: Snapshot) -> Iterator[Wait]:
         elif job.state not in ENDED and not job.paused:
             yield from _for_manager(job)
             yield from _for_pods_to_start(job, nodes)
+            yield from _for_downloads(job, nodes)
             if job.round is None:
                 yield from _for_workers(job, stopped)
-            else:
+            elif not any(condition.reason in HELD for condition in job.conditions):  # a wave has no time limit
                 dataset = datasets.get((job.namespace, next(iter(job.datasets), "")))
                 yield from _for_stage(job, job.round, dataset, stopped)
 
@@ -130,9 +145,7 @@ def _for_pods_to_start(job: Job, nodes: Mapping[str, Node]) -> Iterator[Wait]:
     reports those pods.
     """
     for worker in job.workers:
-        node = nodes.get(worker.node)
-        is_away = bool(worker.node and nodes) and (node is None or not node.ready)
-        if worker.state != "starting" or worker.reason or is_away:
+        if worker.state != "starting" or worker.reason or _is_away(worker, nodes):
             continue
         advice = "Check that the scheduler is running."
         if worker.container:
@@ -143,6 +156,22 @@ def _for_pods_to_start(job: Job, nodes: Mapping[str, Node]) -> Iterator[Wait]:
             )
         finding = worker_finding(job, worker, f"{worker_name(worker)} of {job.name} does not start", advice)
         yield Wait(finding, SLOW if worker.container else STEP)
+
+
+def _for_downloads(job: Job, nodes: Mapping[str, Node]) -> Iterator[Wait]:
+    """Yield the time limit (`Wait`) for each download pod. The download pods of a namespace share one finding."""
+    if not any((condition.reason, condition.status) == (DOWNLOADING, "True") for condition in job.conditions):
+        return  # the job's condition reports a download that fails
+    title = f"Downloads for new workers in {job.namespace} do not finish"
+    advice = "The old workers are kept. A download may be slow, or its server may not respond."
+    for pod in job.downloads:
+        if not _is_away(pod, nodes):
+            yield Wait(replace(worker_finding(job, pod, title, advice), id=title), SLOW)
+
+
+def _is_away(worker: Worker, nodes: Mapping[str, Node]) -> bool:
+    node = nodes.get(worker.node)
+    return bool(worker.node and nodes) and (node is None or not node.ready)
 
 
 def _for_workers(job: Job, stopped: str) -> Iterator[Wait]:
@@ -173,7 +202,10 @@ def _for_workers(job: Job, stopped: str) -> Iterator[Wait]:
 def _for_stage(job: Job, round: Round, dataset: Dataset | None, stopped: str) -> Iterator[Wait]:
     """Yield the time limit (`Wait`) for an incremental or lifelong learning job to reach its next state."""
     if (round.stage, round.type) == (stages.TRAIN, stages.WAITING):
-        is_explained = job.state == "starting" or (dataset is not None and dataset.node in job.disconnected)
+        is_pending = any(condition.type == "Pending" for condition in job.conditions)
+        is_explained = (
+            is_pending or job.state == "starting" or (dataset is not None and dataset.node in job.disconnected)
+        )
         if dataset is not None and round.training is not None and not is_explained:
             yield from _for_training(job, round.training, dataset)
         return

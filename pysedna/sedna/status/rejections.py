@@ -79,6 +79,13 @@ _RULES = (
         message="",
     ),
     _Rule(
+        r"annotation (?P<name>sedna\.io/[\w-]+): (?P<text>expected .*?, got .*?)(?=; |$)",
+        "An annotation {name} in {namespace} is invalid",
+        "Correct the annotation on the job or on its Model.",
+        ("kubectl", "get", "sedna", "-n", "{namespace}", "-o", "yaml"),
+        apart=True,
+    ),
+    _Rule(
         r"cannot be scheduled: (?P<text>\d+/\d+ nodes are available: .*?)(?= preemption:|; |$)",
         "No node can take these workers",
         "{advice}",

@@ -13,6 +13,7 @@ from typing import Literal
 import msgspec
 
 from pysedna.sedna.api.learning import TrainTrigger
+from pysedna.sedna.jobs.rollouts import progress, records
 
 State = Literal["starting", "running", "succeeded", "failed"]
 WorkerState = Literal["starting", "running", "trouble", "succeeded", "failed"]
@@ -108,6 +109,7 @@ class Job(_Value, frozen=True):
     """A job or service.
 
     :param workers: the job's workers. The aggregation or cloud worker comes first.
+    :param downloads: the download pods that have not finished. They prepare a replacement, and are not workers.
     :param disconnected: maps each of the job's disconnected nodes to the time at which it was found disconnected.
     :param datasets: the names of the Datasets that the job uses.
     :param edited: the time at which the spec was changed, if the manager has not reconciled the change yet.
@@ -129,11 +131,81 @@ class Job(_Value, frozen=True):
     deleted: str = ""
     finalizers: tuple[str, ...] = ()
     paused: bool = False
+    downloads: tuple[Worker, ...] = ()
 
     @property
     def id(self) -> str:
         """The job's identifier, in the form KIND/NAMESPACE/NAME."""
         return f"{self.kind}/{self.namespace}/{self.name}"
+
+
+class Site(_Value, frozen=True):
+    """A worker that serves requests, as the package `jobs.rollouts` sees it.
+
+    :param name: the name of the worker's job.
+    :param worker: the type of the worker.
+    :param on_trial: whether a new worker, or the previous worker after a rollback, has yet to prove that it works.
+    :param obstacle: why the download for the Model's current version fails.
+    :param failure: why a new worker has failed.
+    :param by_edit: whether the failed worker came from an edit of the job, and not from a rollout.
+    :param rollback_failure: why the previous worker has failed too.
+    """
+
+    job: str
+    name: str
+    worker: str
+    node: str
+    state: records.State
+    on_trial: bool = False
+    obstacle: str = ""
+    failure: str = ""
+    by_edit: bool = False
+    rollback_failure: str = ""
+
+
+class Halt(_Value, frozen=True):
+    """The failure that has halted a rollout.
+
+    :param site: the name of the site that failed first.
+    :param sites: all sites at which the new version has failed.
+    :param retry: the command that resumes the rollout.
+    """
+
+    site: str
+    node: str
+    cause: str
+    sites: tuple[Site, ...]
+    retry: tuple[str, ...]
+
+
+class Rollout(_Value, frozen=True):
+    """How far the current version of a Model has come. See `jobs.rollouts.progress.Progress` for the groups of sites.
+
+    :param since: when the rollout was halted, or else when it was started or resumed.
+    :param left_out: the names of the sites that the rollout does not wait for, by a word such as "offline".
+    :param skip: the command that skips the site of the halt, or else the first site in `stuck`.
+    :param invalid: what is wrong with an annotation of the Model.
+    """
+
+    namespace: str
+    model: str
+    phase: progress.Phase
+    since: str
+    sites: int
+    updated: int
+    waiting: int = 0
+    replacing: tuple[Site, ...] = ()
+    left_out: Mapping[str, Sequence[str]] = {}
+    halt: Halt | None = None
+    stuck: tuple[Site, ...] = ()
+    unprepared: tuple[Site, ...] = ()
+    skip: tuple[str, ...] = ()
+    invalid: str = ""
+
+    @property
+    def id(self) -> str:
+        """The Model's identifier, in the same form as that of a job. A finding about the rollout has the same id."""
+        return f"Model/{self.namespace}/{self.model}"
 
 
 class Dataset(_Value, frozen=True):
@@ -257,7 +329,8 @@ class Snapshot(_Value, frozen=True):
 
     :param nodes: the cluster's nodes, or an empty tuple if they cannot be read.
     :param datasets: only the Datasets that have a problem, or that an incremental or lifelong learning job uses.
-    :param unchecked: the job kinds that the user of `pysedna status` is not allowed to list.
+    :param unchecked: the kinds of jobs or of rollout records that the user of `pysedna status` is not allowed to list.
+    :param setbacks: the sites that have had to go back to the template that last worked.
     """
 
     cluster: str
@@ -271,6 +344,15 @@ class Snapshot(_Value, frozen=True):
     datasets: tuple[Dataset, ...] = ()
     stopping: tuple[StoppingPod, ...] = ()
     unchecked: tuple[Unreadable, ...] = ()
+    rollouts: tuple[Rollout, ...] = ()
+    setbacks: tuple[Site, ...] = ()
+
+
+class Remedy(_Value, frozen=True):
+    """A command that changes the cluster. `purpose` says what for, such as "To retry"."""
+
+    purpose: str
+    command: Sequence[str]
 
 
 class Finding(_Value, frozen=True):
@@ -284,6 +366,7 @@ class Finding(_Value, frozen=True):
     :param jobs: the ids of the affected jobs.
     :param blocks: whether the problem keeps the workers of all jobs from being started or replaced.
     :param ended: whether the finding is about a job that has failed permanently.
+    :param remedies: the commands among which the user can choose to solve the problem.
     """
 
     id: str
@@ -296,6 +379,7 @@ class Finding(_Value, frozen=True):
     jobs: tuple[str, ...] = ()
     blocks: bool = False
     ended: bool = False
+    remedies: tuple[Remedy, ...] = ()
 
 
 def to_json(snapshot: Snapshot, findings: Sequence[Finding]) -> bytes:

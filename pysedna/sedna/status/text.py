@@ -1,17 +1,19 @@
-"""Formats findings as text for a terminal. Does no I/O."""
+"""Formats findings and rollouts as text for a terminal. Does no I/O."""
 
 from __future__ import annotations
 
 import re
 import shlex
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from textwrap import wrap
 
 from informers.objects import unix_time
-from pysedna.sedna.status.snapshot import Finding, Snapshot
+from pysedna.sedna.status.rollouts import names_of
+from pysedna.sedna.status.snapshot import Finding, Rollout, Snapshot
 
-LISTED = 10  # maximum number of jobs listed in one finding
+LISTED = 10  # maximum number of jobs listed in one finding, and of complete rollouts
+BAR = 40  # the width of a progress bar, in characters
 # Characters that are unsafe to print. Control characters can move the cursor, and bidirectional marks can reorder text.
 _UNSEEN = re.compile("[\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]")
 
@@ -20,8 +22,10 @@ _LAST_COMMAND = re.compile(r"(?<=: )(pysedna|kubectl|journalctl) .*$")
 
 
 def describe(snapshot: Snapshot, findings: Sequence[Finding], now: float, width: int = 80) -> str:
-    """Return a summary and the findings as text, wrapped at `width` characters. Commands are not wrapped."""
-    return "\n\n".join([_headline(snapshot, findings), *(_finding(finding, now, width) for finding in findings)])
+    """Return a summary, the findings and the rollouts as text, wrapped at `width`. Commands are not wrapped."""
+    rollouts = {rollout.id: rollout for rollout in snapshot.rollouts}
+    problems = [_finding(finding, rollouts.pop(finding.id, None), now, width) for finding in findings]
+    return "\n\n".join([_headline(snapshot, findings), *problems, *_rollouts([*rollouts.values()], now, width)])
 
 
 def _headline(snapshot: Snapshot, findings: Sequence[Finding]) -> str:
@@ -36,16 +40,60 @@ def _headline(snapshot: Snapshot, findings: Sequence[Finding]) -> str:
     return f"{_count(len(findings), 'problem')}{f', but no job is affected. {tally}' if jobs else ''}."
 
 
-def _finding(finding: Finding, now: float, width: int) -> str:
+def _finding(finding: Finding, rollout: Rollout | None, now: float, width: int) -> str:
     age = f" ({duration(now - unix_time(finding.since, now))})" if finding.since else ""
     more = len(finding.jobs) - LISTED
     jobs = [" ".join(job.split("/", 1)) for job in finding.jobs[:LISTED]] + ([f"{more} more"] if more > 0 else [])
-    paragraphs = [finding.message, f"Affects {', '.join(jobs)}" if jobs else "", finding.advice]
-    lines = wrap(_sanitize(finding.title) + age, width)
+    paragraphs = [finding.message, f"Affects {', '.join(jobs)}" if jobs and not rollout else "", finding.advice]
+    lines = wrap(_sanitize(finding.title) + age, width) + ([] if rollout is None else _progress(rollout, width))
     for paragraph in filter(None, paragraphs):
         whole = _LAST_COMMAND.sub(lambda found: found[0].replace(" ", "\xa0"), _sanitize(paragraph))
-        lines += wrap(whole, width, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False)
-    return "\n".join([*lines, f"  $ {shlex.join(map(_sanitize, finding.command))}"]).replace("\xa0", " ")
+        lines += _indented(whole, width)
+    lines.append(_command(finding.command))
+    for remedy in finding.remedies:
+        lines += [f"  {_sanitize(remedy.purpose)}:", _command(remedy.command)]
+    return "\n".join(lines).replace("\xa0", " ")
+
+
+def _rollouts(rollouts: Sequence[Rollout], now: float, width: int) -> Iterator[str]:
+    """Yield an entry for each running rollout, and then one paragraph with a line for each complete rollout."""
+    complete = []
+    for rollout in rollouts:
+        name = _sanitize(f"Model {rollout.model} in {rollout.namespace}")
+        if rollout.phase == "Complete":
+            complete.append(wrap(f"{name}: {_tally(rollout)}", width, subsequent_indent="  ", break_on_hyphens=False))
+        else:
+            title = f"The rollout of {name} is running ({duration(now - unix_time(rollout.since, now))})"
+            yield "\n".join([*wrap(title, width), *_progress(rollout, width)])
+    if complete:
+        more = [f"and {_count(len(complete) - LISTED, 'more complete rollout')}"] if complete[LISTED:] else []
+        yield "\n".join([*(line for lines in complete[:LISTED] for line in lines), *more])
+
+
+def _progress(rollout: Rollout, width: int) -> list[str]:
+    """Return the lines of a progress bar and its numbers. In the bar, even a single site takes a character."""
+    replacing = len(rollout.replacing)
+    numbers = {"#": rollout.updated, ">": replacing, "-": rollout.waiting}
+    numbers["."] = rollout.sites - sum(numbers.values())
+    cells = {sign: max(1, round(BAR * number / rollout.sites)) for sign, number in numbers.items() if number}
+    cells[max(cells, key=cells.__getitem__)] += BAR - sum(cells.values())
+    return [f"  [{''.join(sign * size for sign, size in cells.items())}]", *_indented(_tally(rollout), width)]
+
+
+def _tally(rollout: Rollout) -> str:
+    groups = (len(rollout.replacing), "being replaced"), (rollout.waiting, "waiting")
+    parts = [f"{rollout.updated} of {_count(rollout.sites, 'site')} updated"]
+    parts += [f"{number} {words}" for number, words in groups if number]
+    parts += [f"{len(names)} {reason} ({names_of(names)})" for reason, names in rollout.left_out.items()]
+    return _sanitize(", ".join(parts))
+
+
+def _indented(text: str, width: int) -> list[str]:
+    return wrap(text, width, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False)
+
+
+def _command(words: Sequence[str]) -> str:
+    return f"  $ {shlex.join(map(_sanitize, words))}"
 
 
 def duration(seconds: float) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from click.testing import CliRunner
@@ -16,6 +17,7 @@ from pysedna.sedna.status import cluster_view
 from pysedna.sedna.status.cluster_view import read_cluster
 from pysedna.sedna.status.snapshot import Snapshot
 from pysedna.testing import FakeClient
+from tests.sedna.status.fleets import Fleet
 from tests.sedna.status.status_scenes import IL, NOW, ago, condition, job, node
 
 STALE = {"holderIdentity": "gone", "renewTime": "2020-01-01T00:00:00.000000Z", "leaseDurationSeconds": 15}
@@ -58,6 +60,32 @@ def test_watching_goes_on_after_an_error_and_prints_only_what_has_changed(monkey
     monkeypatch.setattr(status, "INTERVAL", 0.0)
     output = run(FakeClient(kinds=crds()), monkeypatch, "--watch").output
     assert (output.count("jobs is forbidden"), output.count("Nothing is wrong")) == (1, 1)
+
+
+def test_watching_prints_the_progress_of_a_rollout(monkeypatch: pytest.MonkeyPatch) -> None:
+    fleets = [Fleet(4), Fleet(4), Fleet(4).update("site-0")]
+    read = Mock(side_effect=[*(fleet.snapshot() for fleet in fleets), KeyboardInterrupt()])
+    monkeypatch.setattr(cluster_view, "read_cluster", read)
+    monkeypatch.setattr(cluster_view, "server_time", lambda _: NOW)
+    monkeypatch.setattr(status, "INTERVAL", 0.0)
+    output = run(FakeClient(kinds=crds()), monkeypatch, "--watch").output
+    assert (output.count("0 of 4 sites updated"), output.count("1 of 4 sites updated")) == (1, 1)
+
+
+@pytest.mark.parametrize(("fleet", "code", "word"), [(Fleet(4), 0, "running"), (Fleet(4).halt("site-1"), 1, "halted")])
+def test_the_exit_code_is_0_for_a_running_rollout_and_1_for_a_halt(
+    monkeypatch: pytest.MonkeyPatch, fleet: Fleet, code: int, word: str
+) -> None:
+    result = run(FakeClient(*fleet.objects(), kinds=crds()), monkeypatch)
+    assert (result.exit_code, f"The rollout of Model net in ns is {word}" in result.output) == (code, True)
+
+
+def test_the_command_reports_that_it_may_not_read_the_records_of_rollouts(monkeypatch: pytest.MonkeyPatch) -> None:
+    client = FakeClient(kinds=crds())
+    client.fail_next("list", "ControllerRevision", ForbiddenError("controllerrevisions is forbidden"))
+    result = run(client, monkeypatch)
+    assert result.exit_code == 1
+    assert "The rollouts of Models were not checked\n  controllerrevisions is forbidden" in result.output
 
 
 @pytest.mark.parametrize("kind", ["Node", "Lease"])
