@@ -28,7 +28,17 @@ from pysedna.sedna.status.snapshot import Snapshot, to_json
 
 MAX_AGE = 1.0
 _HEADERS = {"Cache-Control": "no-store", "Referrer-Policy": "no-referrer"}
-_SCRIPTS = ("dom.js", "words.js", "state.js", "problems.js", "map.js", "jobs.js", "sidebar.js", "main.js")
+_SCRIPTS = (
+    "dom.js",
+    "words.js",
+    "state.js",
+    "rollouts.js",
+    "problems.js",
+    "map.js",
+    "jobs.js",
+    "sidebar.js",
+    "main.js",
+)
 
 
 class StatusPage:

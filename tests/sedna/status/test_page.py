@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -10,6 +11,7 @@ import pytest
 from pysedna.sedna.status import web
 from pysedna.sedna.status.snapshot import Snapshot
 from tests.sedna.status import snapshots
+from tests.sedna.status.fleets import Fleet
 from tests.support.browser import Browser
 
 
@@ -63,6 +65,25 @@ def test_the_page_shows_problems_and_advice(page: Page) -> None:
     page.refresh()
     assert page.title() == "All 10 jobs are healthy"
     assert page.texts("#problems li") == []
+
+
+def test_a_model_has_one_entry_with_a_bar_which_moves_to_the_problems_in_a_halt(page: Page) -> None:
+    fleet = Fleet(200, time.time())
+    page.open(fleet.update(*fleet.names[:50]).snapshot())
+    assert page.title() == "All 200 jobs are healthy"
+    assert page.texts("#rollouts .progress") == ["50 of 200 sites updated, 150 waiting"]
+    updated, waiting = (
+        page.browser.run(f"document.querySelector('.bar .{part}').offsetWidth") for part in ("updated", "waiting")
+    )
+    assert waiting / updated == pytest.approx(3, abs=0.1)
+    page.snapshot = fleet.halt("site-77").snapshot()
+    page.refresh()
+    assert page.texts("#problems h3") == ["The rollout of Model net in ns is halted"]
+    assert page.texts(".progress") == page.texts("#problems .progress") == ["50 of 200 sites updated, 150 waiting"]
+    assert "site-77 on node node-site-77: container infer keeps exiting" in page.texts("#problems .message")[0]
+    copied = page.browser.run("[...document.querySelectorAll('#problems [data-copy]')].map(one => one.dataset.copy)")
+    resume = "kubectl annotate model net -n ns --overwrite sedna.io/resume=0a1b2c3d"
+    assert copied[1:] == [resume, f"{resume},skip=site-77"]
 
 
 def test_hundreds_of_jobs_can_be_searched_and_the_address_keeps_the_search(page: Page) -> None:
@@ -127,7 +148,11 @@ def test_text_from_the_cluster_never_becomes_markup(page: Page) -> None:
 
 
 @pytest.mark.parametrize("width", [320, 800])
-@pytest.mark.parametrize("scene", [lambda: snapshots.plant(300), snapshots.hostile], ids=["300", "hostile"])
+@pytest.mark.parametrize(
+    "scene",
+    [lambda: snapshots.plant(300), snapshots.hostile, Fleet(8).halt("site-1").snapshot],
+    ids=["300", "hostile", "halt"],
+)
 def test_the_page_fits_its_window(page: Page, scene: Callable[[], Snapshot], width: int) -> None:
     page.open(scene(), width=width)
     assert page.browser.run("document.documentElement.scrollWidth") <= width

@@ -10,6 +10,7 @@ function render() {
   showVerdict();
   showChoices();
   showProblems(shown);
+  showRollouts();
   showMap(shown);
   showJobs(shown);
   showAbout(shown);

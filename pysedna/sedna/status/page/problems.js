@@ -45,23 +45,25 @@ function showVerdict() {
 
 function showProblems(shownJobs) {
   const words = searchWords(), ids = new Set(shownJobs.map((job) => job.id));
-  const isFound = ({ jobs, node, title }) => !isSearching() || jobs.some((id) => ids.has(id)) ||
-    (!jobs.length && (search.node ? node === search.node : words.some((word) => title.toLowerCase().includes(word))));
+  const isFound = ({ id, jobs, node, title }) => !isSearching() || jobs.some((id) => ids.has(id)) ||
+    ((!jobs.length || rolloutOf({ id })) && (search.node ? node === search.node : words.some((word) => title.toLowerCase().includes(word))));
   const all = state.problems.filter((problem) => !problem.blocks || failing), shown = all.filter(isFound), hidden = all.length - shown.length;
   const [, list, rest] = $("problems").children;
   $("problems").hidden = !all.length;
   list.hidden = !shown.length;
   text(rest, hidden ? `${count(hidden, shown.length ? "more problem" : "problem")} outside the search` : "");
-  sync(list, shown, (problem) => problem.id, makeProblem, fillProblem);
+  sync(list, shown, (problem) => `${problem.id} ${problem.title}`, makeProblem, fillProblem);
 }
+
+const rolloutOf = (problem) => state.rollouts.find((rollout) => rolloutId(rollout) === problem.id);
 
 function makeProblem(problem) {
   const name = jobById.get(problem.jobs[0])?.name, [before, ...after] = problem.title.split(name);
-  const isLinked = problem.jobs.length === 1 && after.length > 0;
+  const isLinked = problem.jobs.length === 1 && after.length > 0 && !rolloutOf(problem);
   const title = isLinked ? [before, jobLink(problem.jobs[0]), after.join(name)] : [problem.title];
   return element("li", "problem", sign(problem.ended ? "failed" : "attention", "new"),
-    element("div", "", element("h3", "", ...title), element("p", "dim message"), element("p", "affects")),
-    element("div", "todo", element("p", "advice"), command(problem.command)),
+    element("div", "", element("h3", "", ...title), makeProgress(), element("p", "dim message"), element("p", "affects")),
+    element("div", "todo", element("p", "advice"), element("div", "commands")),
     element("div", "when", element("time"), element("div", "dim cut")));
 }
 
@@ -70,6 +72,10 @@ function fillProblem(node, problem) {
   const affects = node.querySelector(".affects"), { jobs } = problem, more = jobs.length > LISTED + 1 ? jobs.length - LISTED : 0;
   text(node.querySelector(".message"), problem.message);
   text(node.querySelector(".advice"), problem.advice);
+  const commands = [{ purpose: "", command: problem.command }, ...problem.remedies], rollout = rolloutOf(problem), progress = node.querySelector(".progress");
+  sync(node.querySelector(".commands"), commands, JSON.stringify, (one) => element("div", "", ...(one.purpose ? [element("p", "purpose", `${one.purpose}:`)] : []), command(one.command)));
+  progress.hidden = !rollout;
+  if (rollout) fillProgress(progress, rollout);
   setSince(node.querySelector("time"), problem.since);
   text(node.querySelector(".cut"), problem.node && jobs.length < 2 ? problem.node : "");
   affects.hidden = !jobs.length || (jobs.length === 1 && !!node.querySelector("h3 a")); // the title names the job

@@ -17,7 +17,7 @@ function take(next) {
   if (!next.api.synced && jobs.length) {
     // A manager that has just started knows nothing yet, but this page does.
     const problems = [...next.problems.filter((problem) => problem.blocks), ...state.problems.filter((problem) => !problem.blocks)];
-    next = { ...next, problems, jobs: state.jobs, nodes: state.nodes, events: state.events };
+    next = { ...next, problems, jobs: state.jobs, nodes: state.nodes, events: state.events, rollouts: state.rollouts };
   }
   state = next;
   const gone = new Set(next.nodes.filter((node) => !node.ready).map((node) => node.name));
