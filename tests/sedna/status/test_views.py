@@ -18,12 +18,14 @@ from pysedna.sedna.api import crds
 from pysedna.sedna.edge.claims import NodeStatus
 from pysedna.sedna.jobs import federated_learning, reid
 from pysedna.sedna.jobs.reconcile.controller import JobReconciler
+from pysedna.sedna.jobs.reconcile.models import add_model_controller
 from pysedna.sedna.status import manager_view, web
 from pysedna.sedna.status.cluster_view import read_cluster
 from pysedna.sedna.status.diagnose import diagnose
 from pysedna.sedna.status.manager_view import ManagerView, add_status_page
 from pysedna.testing import FakeClient
 from pysedna.testing.cluster import LocalCluster
+from tests.sedna.status.fleets import Fleet
 from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
 
@@ -146,6 +148,17 @@ def test_both_views_know_of_an_ignored_edit_and_of_the_pod_of_a_deleted_job(monk
                 "An edit of defects has not been applied",
                 "Deleted pods do not stop on node edge",
             }
+
+
+def test_the_page_reads_the_rollouts_from_the_caches_that_the_manager_already_has() -> None:
+    client: Any = FakeClient(*Fleet(4).halt("site-1").objects(), kinds=crds())
+    manager = Manager(client, name="gm", http=None)
+    add_model_controller(manager, None)
+    view, caches = ManagerView(manager, namespaces=(), links=None), manager.informers.informers()
+    with RunningManager(manager):
+        (rollout,) = eventually(lambda: view.snapshot().rollouts)
+        assert (rollout.model, rollout.phase, rollout.sites) == ("net", "Halted", 4)
+        assert manager.informers.informers() == caches
 
 
 def test_nothing_is_watched_for_the_page_while_it_has_no_readers(
