@@ -98,7 +98,7 @@ def _problems(rollout: Rollout) -> Iterator[Finding]:
         skip = Remedy(f"To go on without {site.name}", rollout.skip)
         yield problem(f"waits for {site.name}", message, advice, _describe(site), skip)
     if sites := rollout.unprepared:
-        message = f"The download fails at {_names(sites)}, where the old model still serves. "
+        message = f"The download fails at {_names(sites)}. "
         message += _sentence(f"At {sites[0].name}: {sites[0].obstacle}")
         advice = "Correct the Model or the cause in the message. The downloads are retried automatically."
         yield problem("waits for failing downloads", message, advice, _describe(sites[0]))
