@@ -19,7 +19,10 @@ FAILED_FOR = 24 * 3600.0  # seconds for which a failed job is reported as a prob
 WARNING_GRACE = 60.0  # seconds for which warnings about a new pod are normal
 
 SEE_EVENTS = "Look at the job's events to find out more."
+_CHECK_IMAGE = "Check the name of the image, the registry, and that the node may pull from it."
 _ADVICE = {
+    "ErrImagePull": _CHECK_IMAGE,
+    "ImagePullBackOff": _CHECK_IMAGE,
     "NameTaken": "Use another name for the job, or wait if an old worker is being deleted.",
     "OldWorkersRunning": "Wait, or delete the old pods if their node does not come back. Their unsaved work is lost.",
     "WorkerRejected": "Change what the API server objects to. The manager tries again within a minute.",
@@ -138,9 +141,8 @@ def _worker(job: Job, worker: Worker, nodes: Mapping[str, Node], now: float) -> 
 def _worker_problems(job: Job, worker: Worker) -> Iterator[Finding]:
     if worker.reason in ("ImagePullBackOff", "ErrImagePull") and worker.image:
         title = f"Image {worker.image} cannot be pulled"
-        advice = "Check the name of the image, the registry, and that the node may pull from it."
         command = ("kubectl", "describe", "pod", worker.pod, "-n", job.namespace)
-        yield Finding(title, title, worker.message, advice, command, worker.since, worker.node, (job.id,))
+        yield Finding(title, title, worker.message, _CHECK_IMAGE, command, worker.since, worker.node, (job.id,))
         return
     if shared := shared_causes(worker.message, job, worker.since):
         yield from shared

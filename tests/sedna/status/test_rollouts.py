@@ -202,6 +202,7 @@ def test_a_service_whose_old_worker_still_serves_is_running() -> None:
     ]
     assert fleet.snapshot().jobs[0].state == "running"
     assert titles(fleet) == ["site-0 runs, but not as its spec says"]
+    assert "Check the name of the image" in text(fleet)
 
 
 @pytest.mark.parametrize(
