@@ -36,6 +36,7 @@ from pysedna.sedna.jobs.children.problems import EVICTED
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.lifecycle import WAITS
 from pysedna.sedna.jobs.learning.workers import INFERENCE
+from pysedna.sedna.jobs.reconcile.service_status import STILL_SERVES
 from pysedna.sedna.status.snapshot import (
     TERMINATING,
     Condition,
@@ -66,7 +67,6 @@ ROLES = {
     "fe": "feature extraction worker",
 }
 STUCK = 30.0
-_STILL_SERVES = "worker still serves"  # in the condition Running of a service whose edit has not been applied
 _STATES: Mapping[PodState, WorkerState] = {
     PodState.WAITING: "starting",
     PodState.STOPPING: "starting",  # a terminating pod is about to be replaced
@@ -265,7 +265,7 @@ def _state(status: Mapping[str, Any], conditions: Sequence[Condition], created: 
     running = next((condition for condition in reversed(conditions) if condition.type in ("Running", "Training")), None)
     if running is None:
         return "starting", created
-    serves = running.status == "True" or _STILL_SERVES in running.message
+    serves = running.status == "True" or STILL_SERVES in running.message
     return "running" if serves else "starting", running.since or created
 
 

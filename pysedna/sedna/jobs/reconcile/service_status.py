@@ -42,6 +42,8 @@ from pysedna.sedna.jobs.reconcile.conditions import (
 from pysedna.sedna.jobs.reconcile.inputs import downloaded_models
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
+STILL_SERVES = "worker still serves"  # in the condition Running of a service whose edit has not been applied
+
 
 @dataclass(frozen=True, slots=True)
 class _State:
@@ -87,7 +89,7 @@ def _state(job: Job[Any], workload: Workload, observed: Observed, is_behind: boo
     found, pods = observed.of(DEPLOYMENT).get(workload.name), observed.pods_of(workload, job)
     adopted = [pod for pod in observed.adopted_pods(workload, job) if pod_state(pod) is PodState.RUNNING]
     old_worker_serves = adopted or (is_behind and found is not None and deployments.is_available(found))
-    waits = [f"the old {worker} worker still serves"] if old_worker_serves else []
+    waits = [f"the old {worker} {STILL_SERVES}"] if old_worker_serves else []
     if found is None:
         return _State(worker, waits=waits)
     waits += _waits(found, [*{pod.uid: pod for pod in (*pods, *observed.stopping_beside(workload, job))}.values()])
