@@ -165,6 +165,7 @@ def test_the_manager_has_exactly_the_permissions_that_it_uses(used: set[Use]) ->
     looked_up = {("get", "", "services"), ("get", "", "pods"), ("get", "apps", "deployments")}
     looked_up.add(("get", "autoscaling", "horizontalpodautoscalers"))
     after_conflicts = {("get", "sedna.io", "datasets"), ("get", "sedna.io", "models")}
+    after_conflicts.add(("get", "apps", "controllerrevisions"))
     by_chance = {*looked_up, *after_conflicts, ("patch", "", "events")}
     lists = {use for use in allowed() if use[0] == "list"}
     assert allowed() - used - FOR_ADMISSION - by_chance - lists == set(), "permissions that nothing needs"

@@ -311,3 +311,15 @@ def test_a_model_that_is_created_again_goes_on_where_its_rollout_was(fleet: Flee
     fleet.pass_time(40)
     assert (models(fleet)[1:3], fleet.rollout()) == (["v1", "v1"], rollout)
     assert models(fleet)[3] == ("v1" if url == "crash" else None)
+
+
+def test_a_place_is_not_given_away_because_the_cache_lacks_the_record_of_its_site(fleet: Fleet) -> None:
+    fleet.ship("hang")
+    fleet.pass_time(5)
+    record = next(each for each in fleet.cluster.all(REVISION) if each["metadata"]["name"].startswith("site-0-edge"))
+    fleet.cluster.delete(REVISION, record["metadata"]["name"])
+    fleet.cluster.create({**record, "metadata": {**record["metadata"], "resourceVersion": None, "uid": None}})
+    fleet.manager.pull(REVISION, limit=1)
+    fleet.manager.run_due(within=1)
+    fleet.pass_time(60)
+    assert models(fleet) == [None, "v1", "v1"]
