@@ -150,10 +150,12 @@ def _conditions(status: Json, spec: Mapping[str, Any], now: float) -> Json:
     unready = [container["name"] for container in status["containerStatuses"] if not container["ready"]]
     uninitialized = [] if over else _uninitialized(status, spec)
     conditions = status.get("conditions") or []
+    passed = {condition["type"] for condition in conditions if condition["status"] == "True"}
+    closed = [gate["conditionType"] for gate in spec.get("readinessGates") or () if gate["conditionType"] not in passed]
     facts = [
         ("PodReadyToStartContainers", not over, "", ""),
         ("Initialized", *_all(uninitialized, "ContainersNotInitialized", "containers with incomplete status")),
-        ("Ready", *_readiness(unready, over)),
+        ("Ready", *_readiness(unready, over, closed)),
         ("ContainersReady", *_readiness(unready, over)),
         ("PodScheduled", True, "", ""),
     ]
@@ -171,13 +173,15 @@ def _uninitialized(status: Json, spec: Mapping[str, Any]) -> list[str]:
     ]
 
 
-def _readiness(unready: list[str], over: bool) -> tuple[bool, str, str]:
+def _readiness(unready: list[str], over: bool, closed_gates: Sequence[str] = ()) -> tuple[bool, str, str]:
     if over:
         return False, "PodCompleted", ""
-    return _all(unready, "ContainersNotReady", "containers with unready status")
+    if unready:
+        return _all(unready, "ContainersNotReady", "containers with unready status")
+    return _all(closed_gates, "ReadinessGatesNotReady", "readiness gates whose condition is not True")
 
 
-def _all(missing: list[str], reason: str, what: str) -> tuple[bool, str, str]:
+def _all(missing: Sequence[str], reason: str, what: str) -> tuple[bool, str, str]:
     return (False, reason, f"{what}: [{' '.join(missing)}]") if missing else (True, "", "")
 
 

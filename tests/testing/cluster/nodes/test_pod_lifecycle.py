@@ -84,6 +84,14 @@ def test_a_started_pod_is_running_and_ready() -> None:
     assert life.conditions["Ready"] == life.conditions["ContainersReady"] == "True"
 
 
+@pytest.mark.parametrize(("gate", "ready"), [(None, "False"), ("False", "False"), ("True", "True")])
+def test_a_pod_is_ready_only_if_the_condition_of_its_readiness_gate_is_true(gate: str | None, ready: str) -> None:
+    gated = pod(readinessGates=[{"conditionType": "example.com/serves"}])
+    gated["status"]["conditions"] = [{"type": "example.com/serves", "status": gate}] if gate else []
+    life = Life(gated).at(0).at(1)
+    assert (life.conditions["ContainersReady"], life.conditions["Ready"]) == ("True", ready)
+
+
 def test_the_status_does_not_change_between_steps() -> None:
     life = Life(pod()).at(0)
     first = life.status
