@@ -1,0 +1,1 @@
+../../pysedna/sedna/worker.py
