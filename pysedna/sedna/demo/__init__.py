@@ -1,8 +1,9 @@
 """The demo: runs the Sedna controllers through a scenario on a cluster and checks each step (`pysedna demo`).
 
 The module `learning` contains the steps that train and use a model. `story` contains the steps that exercise the
-controllers, and `objects` contains the manifests for those steps. `recorder` and `history` record all changes in the
-cluster, `replicas` runs the managers, `view` prints the progress, and `run` contains the main function.
+controllers, and `objects` contains the manifests for those steps. `rollout` contains the steps that ship models to a
+fleet. `recorder` and `history` record all changes in the cluster, `replicas` runs the managers, `view` prints the
+progress, and `run` contains the main function.
 
 The demo needs the `demo` extra (rich, numpy and the embedded cluster).
 """

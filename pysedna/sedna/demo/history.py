@@ -148,6 +148,19 @@ def is_running(pod: Object) -> bool:
     return phase(pod) == "Running" and pod.deletion_timestamp is None
 
 
+def is_ready(pod: Object) -> bool:
+    """Return True if the pod is ready and not terminating."""
+    conditions = pod.get("status", {}).get("conditions", ())
+    return is_running(pod) and any(each["type"] == "Ready" and each["status"] == "True" for each in conditions)
+
+
+def is_crashing(pod: Object) -> bool:
+    """Return True if a container of the pod has been restarted and is not ready."""
+    return any(
+        each["restartCount"] and not each["ready"] for each in pod.get("status", {}).get("containerStatuses", ())
+    )
+
+
 def phase(pod: Object) -> str:
     """Return the pod's phase, or Pending if the pod has no phase yet."""
     return str(pod.get("status", {}).get("phase", "Pending"))

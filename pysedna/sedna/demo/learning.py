@@ -13,7 +13,7 @@ from typing import Any
 
 from informers import Object, yaml
 from pysedna.sedna.demo.errors import StepFailed
-from pysedna.sedna.demo.history import History, is_running
+from pysedna.sedna.demo.history import History, is_ready, is_running
 from pysedna.sedna.demo.story import Sites, Step, Story
 
 EXAMPLES = Path(__file__).parent / "examples"
@@ -136,13 +136,7 @@ def _running_trainer(seen: History, unlike: str | None = None) -> Object | None:
 
 def _ready_pod(seen: History, type: str) -> Object | None:
     labels = {"jointinferenceservice.sedna.io/name": SERVICE, "jointinferenceservice.sedna.io/worker-type": type}
-    for pod in seen.live("Pod", labels):
-        if any(
-            condition["type"] == "Ready" and condition["status"] == "True"
-            for condition in pod["status"].get("conditions", ())
-        ):
-            return pod
-    return None
+    return next(filter(is_ready, seen.live("Pod", labels)), None)
 
 
 def _counters(seen: History) -> dict[str, int] | None:

@@ -17,7 +17,7 @@ from rich.console import Console
 from informers import Client, InformersError
 from informers.kinds import POD
 from pysedna.sedna.api.crds import crds
-from pysedna.sedna.demo import learning
+from pysedna.sedna.demo import learning, rollout
 from pysedna.sedna.demo.edge_node import EdgeNode
 from pysedna.sedna.demo.errors import StepFailed
 from pysedna.sedna.demo.objects import API_VERSION, IMAGE
@@ -35,10 +35,13 @@ WATCHED = (
     ("apps/v1", "Deployment"),
     ("apps/v1", "ReplicaSet"),
     (API_VERSION, "Dataset"),
+    (API_VERSION, "FeatureExtractionService"),
     (API_VERSION, "FederatedLearningJob"),
     (API_VERSION, "JointInferenceService"),
+    (API_VERSION, "Model"),
 )
 NODES = ("cloud", "edge-1", "edge-2", "edge-3")
+ALL_STEPS = (*learning.STEPS, *STEPS, *rollout.STEPS)
 LOG_LINES = 15
 
 
@@ -50,7 +53,7 @@ class DemoOptions:
     control_plane: Literal["embedded", "real"] = "embedded"
 
 
-def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] = (*learning.STEPS, *STEPS)) -> int:
+def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] = ALL_STEPS) -> int:
     """Run `steps`, and print a table of the results.
 
     Returns the exit code: 0 if all steps passed, otherwise 1.
@@ -158,10 +161,11 @@ def _set_up(options: DemoOptions, stack: contextlib.ExitStack, view: View, direc
 def _local_cluster(options: DemoOptions, stack: contextlib.ExitStack, directory: Path) -> tuple[Client, Path]:
     from pysedna.testing.cluster import LocalCluster, ProcessOptions
 
-    images = {**learning.IMAGES, IMAGE: ["sleep", "infinity"]}
+    images = {**learning.IMAGES, **rollout.IMAGES, IMAGE: ["sleep", "infinity"]}
     process_options = ProcessOptions(images=images, directory=directory, allow_root=True)
+    nodes = (*NODES, *rollout.SITES)
     cluster = LocalCluster(
-        control_plane=options.control_plane, nodes=NODES, processes=True, process_options=process_options
+        control_plane=options.control_plane, nodes=nodes, processes=True, process_options=process_options
     )
     stack.enter_context(cluster)
     cluster.install_crds(crds())

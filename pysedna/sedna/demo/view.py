@@ -16,7 +16,7 @@ from rich.table import Table
 from rich.text import Text
 
 from informers import Object
-from pysedna.sedna.demo.history import phase
+from pysedna.sedna.demo.history import is_crashing, phase
 from pysedna.sedna.demo.objects import environment
 
 PLAIN_WIDTH = 80
@@ -69,7 +69,7 @@ class PlainView:
 
 
 class LiveView:
-    """Shows the steps, the pods and the latest messages. A background thread of `rich` refreshes the display."""
+    """Shows the steps, the latest messages and the pods. A background thread of `rich` refreshes the display."""
 
     def __init__(self, console: Console, seconds: Callable[[], float], titles: Sequence[str]) -> None:
         self._seconds = seconds
@@ -125,7 +125,9 @@ class LiveView:
                 steps.add_row(Text("...", style="yellow"), f"{number}. {title}", f"{taken:.1f} s")
             else:
                 steps.add_row("", Text(f"{number}. {title}", style="dim"), "")
-        return Group(steps, "", pod_table(pods()), "", Text("\n".join(notes), style="dim"))
+        # The pods come last, because a terminal with too few lines cuts off the end.
+        messages = "\n".join(notes + [""] * (NOTES_SHOWN - len(notes)))
+        return Group(steps, "", Text(messages, style="dim"), "", pod_table(pods()))
 
 
 View = PlainView | LiveView
@@ -138,10 +140,7 @@ def pod_table(pods: Sequence[Object]) -> Table:
     for column in ("pod", "node", "phase", "spec"):
         table.add_column(column, min_width=10, no_wrap=True)
     for pod in pods:
-        env = environment(pod)
-        spec = f"batch_size={env['batch_size']}" if "batch_size" in env else env.get("HEM_PARAMETERS", "")
-        state = Text("Terminating", style="red") if pod.deletion_timestamp else _phase_text(phase(pod))
-        table.add_row(pod.name, str(pod["spec"].get("nodeName", "")), state, Text(spec))
+        table.add_row(pod.name, str(pod["spec"].get("nodeName", "")), _phase_text(pod), Text(_edited_value(pod)))
     return table
 
 
@@ -165,5 +164,14 @@ def make_view(console: Console, seconds: Callable[[], float], titles: Sequence[s
     return PlainView(console, seconds)
 
 
-def _phase_text(name: str) -> Text:
-    return Text(name, style={"Running": "green", "Failed": "red"}.get(name, "yellow"))
+def _phase_text(pod: Object) -> Text:
+    if pod.deletion_timestamp or is_crashing(pod):
+        return Text("Terminating" if pod.deletion_timestamp else "Crashing", style="red")
+    return Text(phase(pod), style={"Running": "green", "Failed": "red"}.get(phase(pod), "yellow"))
+
+
+def _edited_value(pod: Object) -> str:
+    env = environment(pod)
+    if "batch_size" in env:
+        return f"batch_size={env['batch_size']}"
+    return env.get("HEM_PARAMETERS") or env.get("MODEL_URL", "").rpartition("/")[2]
