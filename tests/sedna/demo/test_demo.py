@@ -16,6 +16,8 @@ STEPS = (
     "Cut off an edge node",
     "Kill the active manager",
     "Delete all jobs and services",
+    "Ship a model to five sites",
+    "Ship a model that crashes",
 )
 
 
@@ -33,7 +35,7 @@ def test_every_step_of_the_demo_passes() -> None:
     assert max(map(len, result.stdout.splitlines())) <= 80
     for number, title in enumerate(STEPS, start=1):
         assert f"{number}. {title}" in table
-    assert re.search(r"All 9 steps passed in \d+\.\d s", result.stdout), result.stdout
+    assert re.search(r"All 11 steps passed in \d+\.\d s", result.stdout), result.stdout
     assert "\x1b" not in result.stdout, "plain lines without a terminal"
 
 
