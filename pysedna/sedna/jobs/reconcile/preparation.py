@@ -37,6 +37,7 @@ from pysedna.sedna.jobs.children.references import storage_of
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
+from pysedna.sedna.jobs.reconcile.worker_health import ACCEPT_SECONDS
 
 RETRY_SECONDS = 60.0  # the wait before a download pod that was rejected or evicted is tried again
 SERVER_RETRY_SECONDS = 10.0  # the wait before a dry run is repeated after an error that says nothing about the pod
@@ -180,7 +181,8 @@ def _step(
         # it is deleted. The deletion event triggers another reconcile, which creates the pod again.
         return _Step(pod, failed, left) if left > 0 else _Step(None, failed)
     if (problem := download_pod_problem(pod)) is None:
-        return _Step(pod, Problem(DOWNLOADING, pending_message(pod) or downloading.message), summary=doing)
+        is_late = observed.unaccepted.get(pod.uid, 0.0) >= ACCEPT_SECONDS
+        return _Step(pod, Problem(DOWNLOADING, pending_message(pod)) if is_late else downloading, summary=doing)
     return (
         _Step(pod, problem, summary="the new model cannot be downloaded")
         if download_problem(pod)
