@@ -275,7 +275,8 @@ class _SiteView:
         failure, back = site.failure, None
         is_good = site.good is not None and site.good.spec_hash == running.spec_hash
         if failure is not None and is_good and failure.spec_hash != running.spec_hash:
-            back = Problem(ROLLED_BACK, f"went back to the template that last worked, because {failure.cause}")
+            verb = "is going back" if rules.is_going_back(site) else "went back"
+            back = Problem(ROLLED_BACK, f"{verb} to the template that last worked, because {failure.cause}")
             if failure.rollback_cause and site.state != "Serving":
                 message = f"{failure.cause}; the template that last worked fails too: {failure.rollback_cause}"
                 back = Problem(ROLLBACK_FAILED, message)
