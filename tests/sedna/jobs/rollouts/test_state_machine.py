@@ -10,7 +10,7 @@ from collections import Counter
 from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
-from hypothesis import HealthCheck, settings
+from hypothesis import Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
@@ -205,5 +205,5 @@ class Fleet(RuleBasedStateMachine):
         raise AssertionError(f"the rollout is stuck: {self.rollouts[-1]}, {[node.records[-1] for node in reachable]}")
 
 
-Fleet.TestCase.settings = settings(stateful_step_count=50, suppress_health_check=[HealthCheck.too_slow])
+Fleet.TestCase.settings = settings(stateful_step_count=50, phases=[Phase.generate])  # shrinking takes minutes
 TestFleet = Fleet.TestCase
