@@ -11,8 +11,8 @@ job that runs to completion has no revision, and its leases lack that part of th
 deleted. Deleting a blob cannot harm a running pod, because each pod has its own copy of the files.
 
 A lease is *pending* until its download is *complete*. A complete lease becomes *kept* when a process names its revision
-as the revision that last worked. The worker may have to go back to these files, so a later download for the same
-revision does not replace a kept lease.
+as the revision that last worked. The worker may have to go back to these files, and the files behind their URL may have
+been overwritten by then. So each later pod of that revision gets the kept files without asking the source.
 
 A download *supersedes* the worker's pending and complete leases of the same revision. If the download has a revision
 without a kept lease, the worker is trying a new template. Such a download supersedes all leases of the worker, except
@@ -86,10 +86,13 @@ class Cache:
         with _locked(self.lock_file):
             return _listings(sorted((lease for lease in self._leases.iterdir() if lease.suffix != _PENDING), key=rank))
 
-    def restorable_listings(self) -> list[Listing]:
-        """Return the file lists of the finished downloads for this worker's revision, with the kept list first."""
+    def kept_listings(self) -> list[Listing]:
+        """Return the file list that is kept for this worker's revision, if any.
+
+        If the worker has a kept list, a pod without a revision was made from a template that is older than revisions.
+        """
         with _locked(self.lock_file):
-            return _listings(self._find(self._prefix, _KEPT) + self._find(self._prefix, _COMPLETE))
+            return _listings(sorted(self._leases.glob(f"{self._prefix}-*{_KEPT}")))
 
     def expected_bytes(self) -> int:
         """Return how many bytes all running processes have yet to download."""

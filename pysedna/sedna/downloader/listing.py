@@ -86,6 +86,7 @@ class Listing(msgspec.Struct, frozen=True):
     revision: str
     commit: Annotated[str, Meta(pattern=rf"^{COMMIT}\Z")]
     files: tuple[File, ...]
+    edition: str = ""  # see the option --edition of the program
 
     @classmethod
     def without_commit(cls, source: str, files: Iterable[File]) -> Listing:

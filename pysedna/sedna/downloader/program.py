@@ -46,7 +46,7 @@ def main(arguments: Sequence[str]) -> int:
             source = partial(_source, given.url, given.format, given.state)
         cache = open_cache(given.worker, revision=given.revision, keep=given.keep)
         with cache.keeping():
-            report = download(source, cache, copy, given.edition, restore=given.restore)
+            report = download(source, cache, copy, given.edition)
         if given.report:
             given.report.write_text(str(report))
     except DownloadError as error:
@@ -59,21 +59,20 @@ def main(arguments: Sequence[str]) -> int:
     return 0
 
 
-def download(
-    open_source: Callable[[], Source | None], cache: Cache, copy: PodCopy, edition: str, *, restore: bool = False
-) -> Report:
+def download(open_source: Callable[[], Source | None], cache: Cache, copy: PodCopy, edition: str) -> Report:
     """Put the files of a source into the pod's volume. Raises DownloadError or OSError.
 
     :param open_source: returns the source, or None if there is nothing to download.
     :param edition: an earlier download can stand in for an unavailable source only if it had the same edition.
-    :param restore: if the cache has an intact download for the worker's revision, use it without asking the source.
     """
     # The pod may already have a complete copy, because a kubelet runs a pod's init containers again after the node has
     # rebooted. Keep that copy, so that the pod needs no network, and its files do not change if the source has changed.
     if (commit := copy.intact_commit()) is not None:
         return Report(commit)
-    if restore and (restored := _install_cached(cache.restorable_listings(), cache, copy)):
-        _log("restored the earlier download for this revision")
+    if restored := _install_cached(
+        (each for each in cache.kept_listings() if each.edition in ("", edition)), cache, copy
+    ):
+        _log("restored the files with which this pod template has last worked")
         return Report(restored.commit)
     if (source := open_source()) is None:
         copy.install(nothing := Listing.without_commit("", ()), cache, _fail)
@@ -89,7 +88,7 @@ def download(
 def _use_source(source: Source, cache: Cache, copy: PodCopy, edition: str) -> Report:
     identity = fingerprint(source.identity, edition) if edition else source.identity
     try:
-        listing = replace(source.look_up(), source=identity)
+        listing = replace(source.look_up(), source=identity, edition=edition)
     except UnavailableError as error:
         _log(f"{error}; looking for an earlier download")
         earlier = (each for each in cache.complete_listings() if each.answers(identity, source.revision))
@@ -170,14 +169,11 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--worker", help="the cache keeps the last download of each worker; by default, of each URL")
     parser.add_argument("--revision", default="", help="identifies the worker's pod template")
     parser.add_argument("--keep", default="", help="the revision that last worked, whose download stays in the cache")
-    parser.add_argument("--restore", action="store_true", help="prefer the revision's cached download to the source")
     parser.add_argument("--edition", default="", help="changes whenever the files at the URL are overwritten")
     parser.add_argument("--report", type=Path, help="the file for the termination message of a download from a hub")
     given = parser.parse_args(arguments)
     if not (parse_hub_url(given.url) or _URL.match(given.url) or (given.index and given.url.startswith("/"))):
         parser.error(f"expected {expected}, got {redact_url(given.url)!r}")
-    if given.restore and not given.revision:
-        parser.error("--restore needs --revision")
     given.worker = given.worker or given.url
     return given
 

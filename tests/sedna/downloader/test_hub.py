@@ -135,7 +135,7 @@ def test_a_restored_download_reports_its_commit_although_the_branch_has_moved(hu
     program.main([*node.arguments("old"), "--revision=A"])
     hub.push(b"two")
     program.main([*node.arguments("new"), "--revision=B", "--keep=A"])
-    program.main([*node.arguments("back"), "--revision=A", "--keep=A", "--restore"])
+    program.main([*node.arguments("back"), "--revision=A"])
     assert (node.weights("new"), node.weights("back"), node.report("back")) == (b"two", b"one", Report(commit))
 
 

@@ -67,7 +67,7 @@ def test_the_kept_download_survives_all_attempts_and_is_restored_without_a_reque
     assert worker.start("e", "revision=E keep=A edition=2") == Failure.NOT_FOUND
     assert worker.cached() == "ad"
     worker.web.status, worker.web.requests = None, []
-    assert [worker.start("e", f"revision=A keep={keep} restore") for keep in "ZA"] == ["a", "a"]
+    assert [worker.start("e", pod) for pod in ("revision=A keep=Z", "revision=A", first)] == ["a", "a", "a"]
     assert not worker.web.requests
 
 
@@ -91,9 +91,14 @@ def test_restarts_of_the_old_template_replace_neither_the_kept_nor_the_new_downl
     worker.start("z", "revision=Z")
     worker.start("a", "revision=A keep=Z")
     worker.start("b", "revision=B keep=A")
-    assert [worker.start(model, old) for model in "cde"] == ["c", "d", "e"]
-    assert worker.cached() == "abe"
-    assert worker.start("f", "revision=A keep=A restore") == "a"
+    assert [worker.start(model, old) for model in "cde"] == ["a", "a", "a"]
+    assert worker.cached() == "ab"
+
+
+def test_a_pod_gets_the_current_files_unless_its_own_revision_and_edition_are_kept(worker: Worker) -> None:
+    assert [worker.start(model, "revision=A edition=1") for model in "ab"] == ["a", "b"]
+    assert [worker.start(model, "revision=B keep=A") for model in "cd"] == ["c", "d"]
+    assert [worker.start("e", f"revision=A edition={edition}") for edition in "12"] == ["b", "e"]
 
 
 def test_a_restart_of_the_old_template_spares_an_unfinished_download(worker: Worker) -> None:
@@ -149,14 +154,8 @@ def test_another_worker_on_a_full_disk_deletes_the_kept_download_last(worker: Wo
 
 def test_a_revision_without_an_intact_download_of_this_worker_is_downloaded_as_usual(worker: Worker) -> None:
     worker.start("a", "revision=A")
-    assert worker.start("b", "revision=A restore worker=other") == "b"
+    worker.start("d", "revision=D keep=A")
+    assert worker.start("b", "revision=A worker=other") == "b"
     for blob in worker.site.blobs():
         blob.write_bytes(b"x" * SIZE)
-    assert worker.start("c", "revision=A keep=A restore") == "c"
-    assert worker.start("d", "revision=D keep=A restore") == "d"
-
-
-def test_restoring_needs_a_revision(worker: Worker, capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit):
-        worker.start("a", "restore")
-    assert "--restore needs --revision" in capsys.readouterr().err
+    assert worker.start("c", "revision=A") == "c"

@@ -177,21 +177,6 @@ def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, An
     return {**download, "args": args, **({"env": env} if env else {}), **({"envFrom": env_from} if env_from else {})}
 
 
-def restoring(template: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return a pod template whose downloads prefer the files that the node has kept for this very template.
-
-    The files behind the template's URL may have been overwritten with the model that has just failed.
-    """
-
-    def restore(container: Mapping[str, Any]) -> Mapping[str, Any]:
-        args = container.get("args") or ()
-        can_restore = runs_downloader(container) and any(arg.startswith("--revision=") for arg in args)
-        return {**container, "args": [*args, "--restore"]} if can_restore and "--restore" not in args else container
-
-    containers = [*map(restore, template["spec"].get("initContainers") or ())]
-    return {**template, "spec": {**template["spec"], "initContainers": containers}} if containers else template
-
-
 def downloaded_commits(pod: Object) -> dict[str, Report]:
     """Return the commit that a pod has downloaded for each of its `hf://` URLs."""
     containers = (pod.get("spec") or {}).get("initContainers") or ()

@@ -18,7 +18,6 @@ from informers.kinds import DEPLOYMENT, POD
 from informers.redaction import redact
 from pysedna.sedna.api import Model
 from pysedna.sedna.jobs.children import deployments, labels
-from pysedna.sedna.jobs.children.downloader import restoring
 from pysedna.sedna.jobs.children.pinning import pinned_node, with_outage_tolerations
 from pysedna.sedna.jobs.children.problems import (
     ROLLBACK_FAILED,
@@ -224,7 +223,7 @@ class _SiteView:
         """Return the workload for the job's spec and a version of the Model."""
         workload = self._spec if version == self._version else with_version(self._spec, version, self._snapshot)
         keep = site.good.spec_hash if site.good is not None else self._live or ""
-        return replace(workload, keep=keep, deadline=int(self._deadline))
+        return replace(workload, keep="" if keep == workload.spec_hash else keep, deadline=int(self._deadline))
 
     def _live_template(self, site: Site) -> Mapping[str, Any] | None:
         """Return the template that the worker runs, or None if the template is unknown.
@@ -264,8 +263,7 @@ class _SiteView:
             worker=replace(built.worker, exclusive=stops_first),
             node=node,
             template=with_outage_tolerations(template) if node else template,
-            # A rolling update has kept the old pods, and only the very same template leaves them running.
-            saved=restoring(template) if stops_first else template,
+            saved=template,
         )
 
     def _problem(

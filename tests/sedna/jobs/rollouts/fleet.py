@@ -1,8 +1,8 @@
 """Services that share a Model, with the real controllers and with kubelets that act on the words in a pod's spec.
 
 A worker crashes if its spec contains "crash", and never becomes ready if its spec contains "hang". An image with
-"missing" in its name cannot be pulled. A download fails if its URL contains a word in `Fleet.gone`, unless the pod
-restores a download from the node's cache.
+"missing" in its name cannot be pulled. A download fails if its URL contains a word in `Fleet.gone`, unless the node's
+cache keeps the download for the pod's revision.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ class Fleet:
         self.cluster, self.recorder = world.Cluster(), FakeRecorder()
         self.manager = world.HandManager(self.cluster, SETUPS, recorder=self.recorder)
         self.gone, self.has_cache, self.fewest = {"expired"}, True, 0
+        self._kept: dict[str, str] = {}
         self.cluster.create(make.model("little", f"{STORE}v1"))
         self.cluster.create(make.model("model"))
         for index in range(sites):
@@ -116,9 +117,15 @@ class Fleet:
     def _failure(self, pod: dict[str, Any]) -> dict[str, Any] | None:
         spec = pod["spec"]
         for init in spec.get("initContainers", ()):
-            if any(word in init["args"][0] for word in self.gone) and not (
-                self.has_cache and "--restore" in init["args"]
+            options, node = dict(arg.partition("=")[::2] for arg in init["args"]), spec["nodeName"]
+            if (
+                "startTime" not in pod["status"]
+                and "--keep" in options
+                and options["--revision"] != self._kept.get(node)
             ):
+                self._kept[node] = options["--keep"]
+            is_cached = self.has_cache and options["--revision"] == self._kept.get(node)
+            if any(word in init["args"][0] for word in self.gone) and not is_cached:
                 return {"initContainerStatuses": [{"name": init["name"], "state": {"terminated": {"exitCode": 11}}}]}
         text = "" if "-download-" in pod["metadata"]["name"] else json.dumps(spec)
         if "missing" in spec["containers"][0]["image"]:
