@@ -164,7 +164,9 @@ def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, An
     for name, variable in reversed(given.items()):
         if name in needed:
             needed.update(REFERENCE.findall(str(variable.get("value"))))
-    env = merge_variables([variable for name, variable in given.items() if name in needed], download.get("env", ()))
+    # A worker that goes back gets its files from the cache, and must start even if their Secret has been deleted.
+    credentials = [*map(_optional, download.get("env", ()))] if user.revision else download.get("env", ())
+    env = merge_variables([variable for name, variable in given.items() if name in needed], credentials)
     env_from = [
         {**source, "prefix": f"{WORKER_PREFIX}{source.get('prefix') or ''}"}
         for container in containers
@@ -175,6 +177,11 @@ def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, An
     options = {"edition": user.edition, "revision": user.revision, "keep": user.keep}
     args += [literal(f"--{name}={value}") for name, value in options.items() if value]
     return {**download, "args": args, **({"env": env} if env else {}), **({"envFrom": env_from} if env_from else {})}
+
+
+def _optional(variable: Variable) -> Variable:
+    source = (variable.get("valueFrom") or {}).get("secretKeyRef")
+    return variable if source is None else {**variable, "valueFrom": {"secretKeyRef": {**source, "optional": True}}}
 
 
 def downloaded_commits(pod: Object) -> dict[str, Report]:

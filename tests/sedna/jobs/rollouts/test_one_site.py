@@ -261,3 +261,13 @@ def test_an_inference_pod_that_the_server_rejects_goes_back_long_before_the_dead
     learning.pass_time(30)
     assert learning.serving() == {0: "v1"}
     assert "a policy" in learning.status(LEARNING, "a")["conditions"][-1]["message"]
+
+
+def test_the_way_back_does_not_need_the_secret_of_the_old_model(fleet: Fleet) -> None:
+    fleet.cluster.create(make.secret("keys", **{"s3-endpoint": "store"}))
+    fleet.cluster.patch(world.MODEL, "little", {"spec": {"url": "s3://bucket/v2", "credentialName": "keys"}})
+    fleet.pass_time(30)
+    variables = fleet.workers()["edge-0"]["spec"]["initContainers"][0]["env"]
+    assert [each["valueFrom"]["secretKeyRef"].get("optional") for each in variables if "valueFrom" in each] == [
+        True
+    ] * 2
