@@ -195,10 +195,18 @@ class _SiteView:
         When a user removes an entry, the later entries move up. The old worker is then no predecessor of the new
         worker, and keeping it or going back to it would leave two workers at the same camera.
         """
-        if self._given.worker.index is None or self._deployment is None or self._live == self._given.spec_hash:
+        given, live = self._given, self._snapshot.observed.of(DEPLOYMENT)
+        if given.worker.index is None or self._deployment is None or self._live == given.spec_hash:
             return False
-        has_moved = pinned_node(self._deployment.to_dict()["spec"]["template"]["spec"]) != self._given.node
-        return has_moved or any(other.spec_hash == self._live for other in self._snapshot.workloads)
+
+        def has_moved_here(other: Workload) -> bool:
+            if other.name not in live or other.worker.type != given.worker.type:
+                return False
+            had = deployments.template_hash(live[other.name], self._snapshot.job.kind), _node_of(live[other.name])
+            takes_node = _node_of(live[given.name]) == other.node not in ("", given.node, had[1])
+            return takes_node or self._live == other.spec_hash != had[0]
+
+        return any(map(has_moved_here, self._snapshot.workloads))
 
     def _worker(self) -> rules.Worker:
         site, live = self._site, self._live
@@ -285,6 +293,10 @@ class _SiteView:
                 return back or Problem(ROLLOUT_HALTED, f"{rollout} {verb}, so the old model is kept")
             obstacle = obstacle or Problem(WAITING_FOR_WAVE, f"the old model is kept until {rollout} reaches this site")
         return combine([back, obstacle])
+
+
+def _node_of(deployment: Object) -> str:
+    return pinned_node(deployment.to_dict()["spec"]["template"]["spec"])
 
 
 def _shown(message: str) -> str:

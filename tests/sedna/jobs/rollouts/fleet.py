@@ -10,13 +10,13 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from pysedna.sedna.jobs import feature_extraction, incremental_learning, joint_inference
+from pysedna.sedna.jobs import incremental_learning, joint_inference, object_tracking
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 
 STORE = "https://store/"
 REVISION = ("apps/v1", "ControllerRevision")
-SETUPS = [each.setup for each in (joint_inference, feature_extraction, incremental_learning)]
+SETUPS = [each.setup for each in (joint_inference, object_tracking, incremental_learning)]
 
 
 class Fleet:

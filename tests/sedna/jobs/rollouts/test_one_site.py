@@ -271,3 +271,18 @@ def test_the_way_back_does_not_need_the_secret_of_the_old_model(fleet: Fleet) ->
     assert [each["valueFrom"]["secretKeyRef"].get("optional") for each in variables if "valueFrom" in each] == [
         True
     ] * 2
+
+
+@pytest.mark.parametrize("node", ["edge-0", "edge-1"], ids=["a twin", "a move"])
+def test_an_edited_camera_worker_is_protected_unless_the_list_has_moved_up(node: str) -> None:
+    fleet, kind = Fleet(0), (world.SEDNA, "ObjectTrackingService")
+    spec = make.spec_of(kind[1]) | {"trackingWorkers": [{"template": make.template(node="edge-0")}] * 2}
+    fleet.cluster.create(
+        {"apiVersion": kind[0], "kind": kind[1], "metadata": {"name": "a", "namespace": "ns"}, "spec": spec}
+    )
+    fleet.pass_time(20)
+    before = {pod["metadata"]["uid"] for pod in fleet.cluster.all(world.POD)}
+    edited = make.template(node=node, containers=[make.container(image="worker:missing")])
+    fleet.cluster.patch(kind, "a", {"spec": {"trackingWorkers": [spec["trackingWorkers"][0], {"template": edited}]}})
+    fleet.pass_time(20)
+    assert before < {pod["metadata"]["uid"] for pod in fleet.cluster.all(world.POD)}
