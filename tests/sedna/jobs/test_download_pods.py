@@ -392,3 +392,16 @@ def test_a_job_that_has_not_started_takes_the_corrected_model() -> None:
     scene = Scene("VideoAnalyticsJob", "hf://no-name")
     scene.edit("model", url=NEW)
     assert scene.urls("job") == {NEW}
+
+
+@pytest.mark.parametrize(
+    ("message", "reason"), [("violates PodSecurity", "WorkerRejected"), ("exceeded quota", "Downloading")]
+)
+def test_an_old_worker_is_kept_if_the_pod_of_its_successor_would_be_rejected(
+    monkeypatch: pytest.MonkeyPatch, message: str, reason: str
+) -> None:
+    scene, worker = Scene("FeatureExtractionService"), make.container(ports=[{"containerPort": 80, "hostPort": 80}])
+    scene.reject_pods(monkeypatch, b"hostPort", lambda _: ForbiddenError(message))
+    scene.cluster.patch(scene.kind, "job", {"spec": {"template": {"spec": {"containers": [worker]}}}})
+    scene.work()
+    assert (scene.status()["reason"], len(scene.downloads())) == (reason, reason == "Downloading")

@@ -28,8 +28,10 @@ _INHERITED = (
     *("serviceAccount", "serviceAccountName", "automountServiceAccountToken", "imagePullSecrets"),
     *("securityContext", "hostUsers", "runtimeClassName", "os", "tolerations", "schedulerName", "priorityClassName"),
 )
+_LIKE = ("name", "image", "imagePullPolicy", "securityContext", "envFrom")
+_MOUNTS = "/sedna-check"
 # A kubelet starts no container of a pod while such a volume is missing, and two pods can mount the volume at once.
-_CHECKED_VOLUMES = {"hostPath", "configMap", "secret"}
+_CHECKED_VOLUMES = {"hostPath", "configMap", "secret", "projected"}
 # A kubelet reports one of these reasons only for a container whose image is on the node.
 _CANNOT_RUN = ("CrashLoopBackOff", "CreateContainerError", "RunContainerError")
 
@@ -73,21 +75,24 @@ def _image_containers(spec: Mapping[str, Any], storage: Storage, checked: list[A
     """Yield a container that exits at once for each container and init container of a worker.
 
     An image may lack the command `true`, so these are regular containers, whose failure holds up no other container.
+    They keep the variables that come from Secrets and ConfigMaps, because the worker cannot start without these.
     They keep their names, because an annotation of the template may refer to a container.
     """
     for container in (*mappings_in(spec, "containers"), *mappings_in(spec, "initContainers")):
-        like = {
-            name: container[name]
-            for name in ("name", "image", "imagePullPolicy", "securityContext")
-            if name in container
-        }
+        like = {name: container[name] for name in _LIKE if name in container}
         names = [mount.get("name") for mount in (*mappings_in(container, "volumeMounts"), *storage.mounts)]
         mounts = [
-            {"name": name, "mountPath": f"/sedna-check/{name}", "readOnly": True} for name in checked if name in names
+            {"name": name, "mountPath": f"{_MOUNTS}/{name}", "readOnly": True} for name in checked if name in names
         ]
+        lists = {"env": [each for each in mappings_in(container, "env") if _needs_object(each)], "volumeMounts": mounts}
         yield with_resources_of(
-            container, {**like, "command": ["true"], **({"volumeMounts": mounts} if mounts else {})}
+            container, {**like, "command": ["true"], **{name: each for name, each in lists.items() if each}}
         )
+
+
+def _needs_object(variable: Mapping[str, Any]) -> bool:
+    source = variable.get("valueFrom")
+    return isinstance(source, Mapping) and bool(source.keys() & {"secretKeyRef", "configMapKeyRef"})
 
 
 def name_prefix(workload: Workload) -> str:

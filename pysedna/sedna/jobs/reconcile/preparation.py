@@ -32,10 +32,11 @@ from pysedna.sedna.jobs.children.download_pods import (
 from pysedna.sedna.jobs.children.downloads import Size, download_problem
 from pysedna.sedna.jobs.children.exclusive import lacks_room
 from pysedna.sedna.jobs.children.pod_state import is_active, is_cut_off, is_unaccepted, node_name, pending_message
+from pysedna.sedna.jobs.children.pods import bare_pod
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, REJECTED, Problem, combine
 from pysedna.sedna.jobs.children.references import storage_of
 from pysedna.sedna.jobs.children.storage import Storage
-from pysedna.sedna.jobs.children.workload import Workload
+from pysedna.sedna.jobs.children.workload import Workload, template_of
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 from pysedna.sedna.jobs.reconcile.worker_health import ACCEPT_SECONDS
 
@@ -115,8 +116,23 @@ def prepare(successor: Workload, snapshot: JobSnapshot, dry_run: DryRun, *, run:
     if not _stops_old_worker(successor, snapshot):
         return Preparation()
     steps = [_step(successor, storage, node, snapshot, dry_run, run) for node in _nodes(successor, snapshot)]
+    is_new = any(name not in snapshot.observed.download_pods for name in _pods(steps))
+    if is_new and (rejection := _check_successor(successor, snapshot, dry_run)) is not None:
+        return Preparation(problem=rejection, retry_after=RETRY_SECONDS)
     retry_after = min((step.retry_after for step in steps if step.retry_after is not None), default=None)
     return Preparation(_pods(steps), _hold_reason(steps), retry_after)
+
+
+def _check_successor(successor: Workload, snapshot: JobSnapshot, dry_run: DryRun) -> Problem | None:
+    """Return why the API server would reject the successor's own pod.
+
+    A full quota does not count, because the old worker's share of the quota becomes free before that pod is created.
+    """
+    template = template_of(snapshot.job, successor, snapshot.references)
+    error = None if template is None else dry_run(bare_pod(snapshot.job, f"{successor.name}-check", template))
+    if error is None or error.reason != REJECTED or "exceeded quota" in error.message:
+        return None
+    return Problem(REJECTED, f"the new worker would be rejected, so the old worker is kept: {error.message}")
 
 
 def sign_of_life(workload: Workload, snapshot: JobSnapshot, dry_run: DryRun) -> Preparation | None:

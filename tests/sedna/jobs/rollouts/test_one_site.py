@@ -14,6 +14,7 @@ from tests.sedna.jobs.rollouts.fleet import REVISION, STORE, Fleet, waiting
 
 EDGE = "site-0-deployment-edge"
 LEARNING = (world.SEDNA, "IncrementalLearningJob")
+KEY = {"name": "KEY", "valueFrom": {"secretKeyRef": {"name": "keys", "key": "a"}}}
 CRASH = {"args": ["crash"]}
 
 
@@ -51,7 +52,13 @@ def test_a_download_pod_is_like_its_worker_in_what_decides_whether_it_can_start(
     spec = {
         "priorityClassName": "system-node-critical",
         "initContainers": [make.container("setup", image="setup:1", restartPolicy="Always")],
-        "containers": [make.container(volumeMounts=[{"name": "config", "mountPath": "/etc/a"}], args=["serve"])],
+        "containers": [
+            make.container(
+                volumeMounts=[{"name": "config", "mountPath": "/etc/a"}],
+                args=["serve"],
+                env=[KEY, {"name": "A", "value": "b"}],
+            )
+        ],
         "volumes": volumes,
     }
     template = {"metadata": {"annotations": {"networks": "plant", "pysedna.io/keep": "true"}}, "spec": spec}
@@ -63,6 +70,7 @@ def test_a_download_pod_is_like_its_worker_in_what_decides_whether_it_can_start(
     assert pod["spec"]["priorityClassName"] == "system-node-critical"
     runs = [(each["image"], each["command"], each.get("args")) for each in pod["spec"]["containers"]]
     assert runs == [("worker:1", ["true"], None), ("setup:1", ["true"], None)]
+    assert pod["spec"]["containers"][0]["env"] == [KEY]
     assert {"config", "unused"} & {volume["name"] for volume in pod["spec"]["volumes"]} == {"config"}
 
 
