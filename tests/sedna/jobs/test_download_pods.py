@@ -405,3 +405,11 @@ def test_an_old_worker_is_kept_if_the_pod_of_its_successor_would_be_rejected(
     scene.cluster.patch(scene.kind, "job", {"spec": {"template": {"spec": {"containers": [worker]}}}})
     scene.work()
     assert (scene.status()["reason"], len(scene.downloads())) == (reason, reason == "Downloading")
+
+
+def test_a_download_pod_requests_only_the_minimum_of_a_limit_range(monkeypatch: pytest.MonkeyPatch) -> None:
+    scene, message = Scene("JointInferenceService"), "[minimum cpu usage per Container is 10m, but request is 0]"
+    scene.reject_pods(monkeypatch, b'"cpu":"0"', lambda _: ForbiddenError(message))
+    scene.edit("little", url=NEW)
+    (download,) = scene.downloads().values()
+    assert download["spec"]["containers"][0]["resources"]["requests"] == {"cpu": "10m", "memory": "0"}

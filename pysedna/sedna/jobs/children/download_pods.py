@@ -13,7 +13,7 @@ from typing import Any
 from informers import Object
 from pysedna.sedna.api.common import GROUP
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.downloads import Size, for_worker, with_resources_of, with_size
+from pysedna.sedna.jobs.children.downloads import Requests, for_worker, with_requests, with_resources_of
 from pysedna.sedna.jobs.children.exclusive import mappings_in
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import PodState, pod_problem, pod_state
@@ -37,19 +37,21 @@ _CANNOT_RUN = ("CrashLoopBackOff", "CreateContainerError", "RunContainerError")
 
 
 def download_pod(
-    job: Job[Any], workload: Workload, storage: Storage, node: str, *, size: Size = "full", run: object = 0
+    job: Job[Any], workload: Workload, storage: Storage, node: str, *, requests: Requests = None, run: object = 0
 ) -> dict[str, Any]:
     """Return a pod that runs a worker's downloads, and then the command `true` in each of the worker's images.
 
     :param node: the node to run on. If it is empty, the pod is scheduled on any node on which the worker could run.
-    :param size: how much CPU and memory the pod requests.
+    :param requests: the CPU and memory that each container requests, or None for what the worker requests.
     :param run: goes into the pod's name, so that a new pod can repeat the work of an earlier pod.
     """
     spec, metadata = workload.template["spec"], workload.template.get("metadata") or {}
-    downloads = [with_size(for_worker(each, spec, cache_user(job, workload)), size) for each in storage.init_containers]
+    downloads = [
+        with_requests(for_worker(each, spec, cache_user(job, workload)), requests) for each in storage.init_containers
+    ]
     volumes = [*mappings_in(spec, "volumes"), *storage.volumes]
     checked = [volume.get("name") for volume in volumes if volume.keys() & _CHECKED_VOLUMES]
-    pulls = [with_size(each, size) for each in _image_containers(spec, storage, checked)]
+    pulls = [with_requests(each, requests) for each in _image_containers(spec, storage, checked)]
     mounted = [mount["name"] for container in (*downloads, *pulls) for mount in container.get("volumeMounts", ())]
     own_labels = {**(metadata.get("labels") or {}), **labels.selector(job, WORKER_TYPE)}
     name = name_prefix(workload) + labels.spec_hash([workload.spec_hash, node, run])[:8]

@@ -10,8 +10,9 @@ class, and fits the same quotas and LimitRanges.
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Mapping
-from typing import Any, Literal
+from typing import Any
 
 from informers import Object
 from informers.objects import exact_quantity
@@ -26,8 +27,9 @@ _NOBODY = 65532  # the user ID that our other images run as
 _INHERITED = ("runAsUser", "runAsGroup", "runAsNonRoot", "seccompProfile", "appArmorProfile", "seLinuxOptions")
 _SMALL = {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
 
-Size = Literal["zero", "small", "full"]
-"""What a download pod requests: nothing, at most 100m CPU and 128Mi of memory, or as much as the worker."""
+Requests = Mapping[str, str] | None
+"""The most that a container of a download pod requests of CPU and memory. None stands for what the worker requests."""
+NO_REQUESTS, SMALL_REQUESTS = {"cpu": "0", "memory": "0"}, _SMALL["requests"]
 
 
 def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], user: CacheUser) -> dict[str, Any]:
@@ -61,23 +63,23 @@ def with_resources_of(main: Mapping[str, Any], container: Mapping[str, Any]) -> 
     return {**container, **({"resources": resources} if resources else {})}
 
 
-def with_size(container: Mapping[str, Any], size: Size) -> dict[str, Any]:
-    """Return a container from `with_resources_of` with smaller CPU and memory requests and limits.
+def with_requests(container: Mapping[str, Any], requests: Requests) -> dict[str, Any]:
+    """Return a container from `with_resources_of` with other requests, and with small limits.
 
-    A pod that requests nothing fits on a node even if the old worker has requested all of the node. The requests are
+    A pod that requests nothing fits on a node even if the old worker has requested all of the node. Such requests are
     set to 0 and not left out, because Kubernetes would otherwise fill in the limits, or the default of a LimitRange.
     """
-    if size == "full":
+    if requests is None:
         return dict(container)
-    limits = _field(container, "resources", "limits")
-    given = {"requests": {**limits, **_field(container, "resources", "requests")}, "limits": limits}
-    resources = {
-        part: {name: min(amounts, _SMALL[part], key=lambda each: _amount(each, name))[name] for name in amounts}
-        for part, amounts in given.items()
-        if amounts
-    }
-    resources |= {"requests": dict.fromkeys(_SMALL["requests"], "0")} if size == "zero" else {}
-    return {**container, **({"resources": resources} if resources else {})}
+    given = _field(container, "resources", "limits")
+    limits = {name: min(given, _SMALL["limits"], key=lambda each: _amount(each, name))[name] for name in given}
+    lowest = {name: min(requests, limits, key=lambda each: _amount(each, name))[name] for name in requests}
+    return {**container, "resources": {"requests": lowest, **({"limits": limits} if limits else {})}}
+
+
+def minimum_requests(rejection: str) -> Mapping[str, str]:
+    """Return the smallest requests that a LimitRange allows, as far as its rejection of a pod names them."""
+    return {**NO_REQUESTS, **dict(re.findall(r"minimum (cpu|memory) usage per \w+ is (\w+(?:\.\w+)?)", rejection))}
 
 
 def download_problem(pod: Object) -> Problem | None:

@@ -17,7 +17,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple, get_args
+from functools import partial
+from typing import Any, NamedTuple
 
 from informers import Object
 from informers.kinds import DEPLOYMENT, POD
@@ -29,7 +30,7 @@ from pysedna.sedna.jobs.children.download_pods import (
     has_downloaded,
     node_constraints,
 )
-from pysedna.sedna.jobs.children.downloads import Size, download_problem
+from pysedna.sedna.jobs.children.downloads import NO_REQUESTS, SMALL_REQUESTS, download_problem, minimum_requests
 from pysedna.sedna.jobs.children.exclusive import lacks_room
 from pysedna.sedna.jobs.children.pod_state import is_active, is_cut_off, is_unaccepted, node_name, pending_message
 from pysedna.sedna.jobs.children.pods import bare_pod
@@ -175,19 +176,15 @@ class _Step(NamedTuple):
 def _step(
     workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot, dry_run: DryRun, run: object
 ) -> _Step:
-    manifest = download_pod(snapshot.job, workload, storage, node, size="zero", run=run)
-    name, observed = manifest["metadata"]["name"], snapshot.observed
+    build = partial(download_pod, snapshot.job, workload, storage, node, run=run)
+    name, observed = build()["metadata"]["name"], snapshot.observed
     doing = "the new model is being downloaded" if storage.init_containers else "the node is being prepared"
     downloading = Problem(DOWNLOADING, f"see the {'log' if storage.init_containers else 'events'} of pod {name}")
     if (pod := observed.download_pods.get(name)) is None:
-        for size in get_args(Size):  # a LimitRange may reject small requests
-            manifest = download_pod(snapshot.job, workload, storage, node, size=size, run=run)
-            if (error := dry_run(manifest)) is None:
-                return _Step(manifest, downloading, summary=doing)
-            if error.reason != REJECTED:
-                break
-        assert error is not None
-        return _Step(None, Problem(error.reason, f"cannot create Pod {name}: {error.message}"), _retry_seconds(error))
+        if isinstance(smallest := _smallest(build, dry_run), Problem):
+            message = f"cannot create Pod {name}: {smallest.message}"
+            return _Step(None, Problem(smallest.reason, message), _retry_seconds(smallest))
+        return _Step(smallest, downloading, summary=doing)
     if has_downloaded(pod):
         return _Step(pod)
     if pod.uid in observed.ended:
@@ -204,6 +201,18 @@ def _step(
         if download_problem(pod)
         else _Step(pod, problem)
     )
+
+
+def _smallest(build: Callable[..., dict[str, Any]], dry_run: DryRun) -> dict[str, Any] | Problem:
+    """Return the download pod with the smallest requests that the API server accepts, or else the server's last error."""
+    if (error := dry_run(pod := build(requests=NO_REQUESTS))) is None:
+        return pod
+    for requests in (minimum_requests(error.message), SMALL_REQUESTS, None):
+        if error.reason == REJECTED and requests != NO_REQUESTS:
+            if (again := dry_run(pod := build(requests=requests))) is None:
+                return pod
+            error = again
+    return error
 
 
 def _pods(steps: Sequence[_Step]) -> dict[str, Mapping[str, Any]]:
