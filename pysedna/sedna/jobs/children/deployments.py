@@ -7,7 +7,7 @@ the number of replicas.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 import msgspec
@@ -234,3 +234,23 @@ def autoscaler(job: Job[Any], worker_type: str, deployment: str, scaling: Horizo
         "metadata": {"name": names.autoscaler_name(deployment), "labels": own_labels},
         "spec": {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": deployment}, **limits},
     }
+
+
+def json_patch(live: Object, changed: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yield the operations that turn a Deployment into `changed`, provided that only its status has changed meanwhile.
+
+    A Deployment whose pods are rejected changes its status many times per second, so a write that requires a certain
+    resourceVersion would keep failing. The patch requires a certain generation instead, which covers the Deployment's
+    spec and annotations.
+    """
+    yield {"op": "test", "path": "/metadata/uid", "value": live.uid}
+    yield {"op": "test", "path": "/metadata/generation", "value": live.generation}
+    before = live.to_dict()
+    for path, old, new in (
+        ("/spec", before["spec"], changed["spec"]),
+        ("/metadata/labels", live.labels, changed["metadata"].get("labels") or {}),
+        ("/metadata/annotations", live.annotations, _annotations(changed)),
+    ):
+        for name in sorted(name for name in {*old, *new} if old.get(name) != new.get(name)):
+            field = f"{path}/{name.replace('~', '~0').replace('/', '~1')}"
+            yield {"op": "add", "path": field, "value": new[name]} if name in new else {"op": "remove", "path": field}

@@ -32,13 +32,24 @@ from informers import (
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from informers.objects import unix_time
 from informers.support import checked
-from pysedna.controller import Cancelled, Children, Context, Controller, FailedWrite, Manager, Owns, Result, rfc3339
+from pysedna.controller import (
+    Cancelled,
+    Children,
+    Context,
+    Controller,
+    FailedWrite,
+    Manager,
+    Owns,
+    Result,
+    is_paused,
+    rfc3339,
+)
 from pysedna.sedna.api import JobWorker
 from pysedna.sedna.api.common import MODEL, Base
 from pysedna.sedna.edge import EdgeSink, Key
 from pysedna.sedna.edge.claims import NullSink
 from pysedna.sedna.edge.objects import edge_object
-from pysedna.sedna.jobs.children import labels, problems
+from pysedna.sedna.jobs.children import deployments, labels, problems
 from pysedna.sedna.jobs.children.checks import check_access
 from pysedna.sedna.jobs.children.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.downloader import Downloader
@@ -198,7 +209,11 @@ class JobReconciler(Generic[S]):
             self._confirm(stored, context, starts_workers=any(kind in (POD, DEPLOYMENT) for kind, _ in new))
         downloads = snapshot.replacements.download_pods
         desired = [child for each in (*by_kind.values(), downloads) for child in each.values()]
-        children = context.apply_children(desired, check=False)
+        try:
+            children = context.apply_children(desired, check=False)
+        except Cancelled:  # a child has changed since it was read, and a Deployment's status may never stop changing
+            self._send(seen.key, _template_updates(snapshot, plan, context))
+            raise
         self._rejections[seen.key] = _rejections(children)
         earlier = self._failed.get(seen.key)
         failure = self._send(seen.key, [*unsaved, *self._other_writes(snapshot, plan, context)])
@@ -376,9 +391,9 @@ class JobReconciler(Generic[S]):
         for record in obsolete_records(snapshot):
             delete = partial(resource(REVISION).delete, record.key, uid=record.uid)
             writes.append(_Write("delete", REVISION.kind, record.key, delete))
-        for live, operations in holds.patches(snapshot):
+        for live, changed in holds.held(snapshot):
             if plan.children.get(DEPLOYMENT, {}).get(live.name, live) is live:  # otherwise the plan includes the hold
-                hold = partial(_patch_if_unchanged, context, live, operations)
+                hold = partial(_patch_if_unchanged, context, live, changed)
                 writes.append(_Write("update", DEPLOYMENT.kind, live.key, hold))
         for pod, patch in pod_upkeep.patches(snapshot):
             writes.append(_Write("update", POD.kind, pod.key, partial(resource(POD).patch, pod.key, patch)))
@@ -451,14 +466,24 @@ def _fail(error: Exception) -> None:
     raise error
 
 
-def _patch_if_unchanged(context: Context, deployment: Object, operations: Sequence[Mapping[str, Any]]) -> None:
+def _template_updates(snapshot: JobSnapshot, plan: Plan, context: Context) -> list[_Write]:
+    """Return a write for each Deployment that the plan changes. These writes do not conflict with a new status."""
+    planned = plan.children.get(DEPLOYMENT, {})
+    return [
+        _Write("update", DEPLOYMENT.kind, live.key, partial(_patch_if_unchanged, context, live, planned[name]))
+        for name, live in snapshot.observed.of(DEPLOYMENT).items()
+        if planned.get(name, live) is not live and not is_paused(live)
+    ]
+
+
+def _patch_if_unchanged(context: Context, deployment: Object, changed: Mapping[str, Any]) -> None:
     """Send a JSON patch that tests the Deployment's UID and generation. Do nothing if the Deployment has changed.
 
     The server answers with 422 both if such a test fails and if an admission policy denies the patch.
     """
     resource = context.client.resource(DEPLOYMENT)
     try:
-        resource.patch(deployment.key, operations, type="json")
+        resource.patch(deployment.key, [*deployments.json_patch(deployment, changed)], type="json")
     except InvalidError:
         live = resource.get(deployment.key)
         if (live.uid, live.generation) == (deployment.uid, deployment.generation):

@@ -28,29 +28,14 @@ def adjusted(deployment: Mapping[str, Any], workload: Workload, observed: Observ
     return deployments.with_annotation(deployment, labels.LOST_PODS, released or None)
 
 
-def patches(snapshot: JobSnapshot) -> Iterator[tuple[Object, list[dict[str, Any]]]]:
-    """Yield each existing Deployment that `adjusted` changes, with a JSON patch.
-
-    A Deployment whose pods are rejected changes its status many times per second, so a write that requires a certain
-    resourceVersion would keep failing. The patch requires a certain generation instead, which covers the Deployment's
-    spec and annotations.
-    """
+def held(snapshot: JobSnapshot) -> Iterator[tuple[Object, Mapping[str, Any]]]:
+    """Yield each existing Deployment that `adjusted` changes, together with the changed Deployment."""
     for workload in snapshot.workloads:
         live = snapshot.observed.of(DEPLOYMENT).get(workload.name)
         if live is None or live.deletion_timestamp is not None:
             continue
         if (changed := adjusted(live, workload, snapshot.observed, snapshot.job)) is not live:
-            yield live, [*_operations(live, changed)]
-
-
-def _operations(live: Object, changed: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
-    yield {"op": "test", "path": "/metadata/uid", "value": live.uid}
-    yield {"op": "test", "path": "/metadata/generation", "value": live.generation}
-    yield {"op": "add", "path": "/spec/replicas", "value": deployments.replicas(changed)}
-    for name in (labels.HELD_REPLICAS, labels.LOST_PODS):
-        path, value = f"/metadata/annotations/{name.replace('/', '~1')}", changed["metadata"]["annotations"].get(name)
-        if value != live.annotations.get(name):
-            yield {"op": "remove", "path": path} if value is None else {"op": "add", "path": path, "value": value}
+            yield live, changed
 
 
 def _limit(deployment: Mapping[str, Any], workload: Workload, observed: Observed, job: Job[Any]) -> int | None:

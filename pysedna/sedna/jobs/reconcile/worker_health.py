@@ -112,8 +112,7 @@ def _error(workload: Workload, pods: Sequence[Object], snapshot: JobSnapshot) ->
     """
     observed = snapshot.observed
     problems = [pod_problem(pod) for pod in pods if is_admitted(pod)]
-    if not any(map(is_admitted, pods)):
-        problems.append(observed.evictions.problem(workload))
+    problems.append(observed.evictions.problem(workload))
     if (deployment := observed.of(DEPLOYMENT).get(workload.name)) is not None:
         stuck = deployments.rollout_problem(deployment)
         problems.append(stuck if stuck is not None and stuck.reason == "FailedCreate" else None)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 from typing import Any
 
@@ -294,3 +295,17 @@ def test_an_edited_camera_worker_is_protected_unless_the_list_has_moved_up(node:
     fleet.cluster.patch(kind, "a", {"spec": {"trackingWorkers": [spec["trackingWorkers"][0], {"template": edited}]}})
     fleet.pass_time(20)
     assert before < {pod["metadata"]["uid"] for pod in fleet.cluster.all(world.POD)}
+
+
+def test_a_deployment_whose_status_never_stops_changing_goes_back_too(fleet: Fleet) -> None:
+    counter = itertools.count(1)
+
+    def change_the_status(verb: str, kind: world.Kind, key: object) -> None:
+        if (verb, kind) == ("patch", world.DEPLOYMENT):
+            fleet.cluster.patch(kind, EDGE, {"status": {"collisionCount": next(counter)}}, subresource="status")
+
+    fleet.edit_site(0, **CRASH)
+    fleet.until(lambda: fleet.site(0).get("failed"))
+    fleet.manager.fault = change_the_status
+    fleet.until(lambda: fleet.serving() or next(counter) > 500)
+    assert fleet.serving() == {0: "v1"}
