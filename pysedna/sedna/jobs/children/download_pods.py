@@ -11,12 +11,13 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from informers import Object
+from informers.objects import container_statuses
 from pysedna.sedna.api.common import GROUP
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.downloads import Requests, for_worker, with_requests, with_resources_of
 from pysedna.sedna.jobs.children.exclusive import mappings_in
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.pod_state import PodState, pod_problem, pod_state
+from pysedna.sedna.jobs.children.pod_state import PodState, is_admitted, pod_problem, pod_state
 from pysedna.sedna.jobs.children.pods import annotations_for_pod
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import Storage
@@ -122,6 +123,12 @@ def has_downloaded(pod: Object) -> bool:
     state, statuses = pod_state(pod), (pod.get("status") or {}).get("containerStatuses") or ()
     has_images = bool(statuses) and all(map(_has_image, statuses))  # regular containers start after the downloads
     return state in (PodState.RUNNING, PodState.SUCCEEDED) or (state is PodState.WAITING and has_images)
+
+
+def has_not_begun(pod: Object) -> bool:
+    """Return whether a kubelet has accepted a pod, but has neither started a container nor reported an error."""
+    started = any(map(_has_image, container_statuses(pod.get("status") or {})))
+    return is_admitted(pod) and pod_state(pod) is PodState.WAITING and not started and pod_problem(pod) is None
 
 
 def download_pod_problem(pod: Object) -> Problem | None:

@@ -228,6 +228,7 @@ class JobReconciler(Generic[S]):
             raise failure.write.error.with_traceback(None)  # raise the error, so that it is logged and counted
         retry = max(0.0, failure.due - self._clock.now()) if failure else None
         timers = [plan.requeue_after, snapshot.replacements.requeue_after, recheck, retry]
+        timers.append(self.sites.warnings.requeue_after(seen.key) if self.sites else None)
         timers += [snapshot.observed.evictions.requeue_after(), lost_pods.requeue_after(snapshot)]
         waits = [wait for wait in timers if wait is not None]
         return Result(requeue_after=min(waits)) if waits else None
@@ -256,6 +257,8 @@ class JobReconciler(Generic[S]):
         self._evictions.pop(key, None)
         self._failed.pop(key, None)
         self._backoff.forget(key)
+        if self.sites is not None:
+            self.sites.warnings.forget(key)
         self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
 
     def event_delay(self, key: ObjectKey, event: Event) -> float:
@@ -269,7 +272,7 @@ class JobReconciler(Generic[S]):
         workloads = workloads_of(job, workers, self._lifecycle.workload_kind)
         observed = self._observe(job, workers, now, context)
         if self.sites is not None:
-            observed = self.sites.with_records(observed, job.object, (worker.model for worker in workers), context)
+            observed = self.sites.observe(observed, job.object, (worker.model for worker in workers), context)
         found = resolve(
             [*inputs_of(workers), *earlier_secrets(observed)],
             lambda kind, name: context.lister(kind).get(ObjectKey(job.namespace, name)),

@@ -42,6 +42,7 @@ class Observed:
     - `terminating`: for each pod UID, the seconds for which this manager has seen the pod terminating.
     - `unaccepted`: for each pod UID, the seconds for which this manager has seen the pod waiting for its kubelet.
     - `rejections`: why the API server has rejected a child in the previous reconcile, by the child's name.
+    - `warnings`: why a download pod does not begin, by the pod's UID (see `pod_warnings`).
     - `records`: the stored records of the job's sites, by name (see `rollouts.records`).
     - `rollouts`: the rollouts of the job's Models, by the name of the Model.
     """
@@ -58,6 +59,7 @@ class Observed:
     evictions: Evictions = field(default_factory=Evictions)
     unaccepted: Mapping[str, float] = field(default_factory=dict)
     rejections: Mapping[str, Problem] = field(default_factory=dict)
+    warnings: Mapping[str, Problem] = field(default_factory=dict)
     records: Mapping[str, Object] = field(default_factory=dict)
     rollouts: Mapping[str, Rollout] = field(default_factory=dict)
 

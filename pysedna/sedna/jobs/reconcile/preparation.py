@@ -193,7 +193,7 @@ def _step(
         # Keep the failed pod until RETRY_SECONDS have passed. Then leave the pod out of the desired children, so that
         # it is deleted. The deletion event triggers another reconcile, which creates the pod again.
         return _Step(pod, failed, left) if left > 0 else _Step(None, failed)
-    if (problem := download_pod_problem(pod)) is None:
+    if (problem := download_pod_problem(pod) or observed.warnings.get(pod.uid)) is None:
         is_late = observed.unaccepted.get(pod.uid, 0.0) >= ACCEPT_SECONDS
         return _Step(pod, Problem(DOWNLOADING, pending_message(pod)) if is_late else downloading, summary=doing)
     return (

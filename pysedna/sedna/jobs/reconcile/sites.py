@@ -16,6 +16,7 @@ from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile import record_store, rollouts
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, SiteRecord
+from pysedna.sedna.jobs.reconcile.pod_warnings import PodWarnings
 from pysedna.sedna.jobs.reconcile.preparation import DryRun
 from pysedna.sedna.jobs.reconcile.record_store import RecordStore
 from pysedna.sedna.jobs.rollouts.records import REVISION, Rollout, read_rollout, read_site
@@ -26,12 +27,15 @@ class Sites:
 
     def __init__(self, manager: Manager) -> None:
         self.records, self._clock = RecordStore(manager), manager.clock
+        self.warnings = PodWarnings(manager)
         self._epoch: float | None = None
 
-    def with_records(self, observed: Observed, job: Object, models: Iterable[str], context: Context) -> Observed:
-        """Return `observed` with the records of the job's sites, and with the rollouts of the named Models."""
+    def observe(self, observed: Observed, job: Object, models: Iterable[str], context: Context) -> Observed:
+        """Return `observed` with the job's records and warnings, and with the rollouts of the named Models."""
         records = self.records.of_job(job, context)
-        return replace(observed, records=records, rollouts=self._rollouts(job.namespace, models, context))
+        warnings = self.warnings.update(job.key, observed.download_pods.values(), context)
+        found = self._rollouts(job.namespace, models, context)
+        return replace(observed, records=records, rollouts=found, warnings=warnings)
 
     def roll_out(
         self, snapshot: JobSnapshot, dry_run: DryRun, unchecked: Problem | None, context: Context

@@ -309,3 +309,19 @@ def test_a_deployment_whose_status_never_stops_changing_goes_back_too(fleet: Fle
     fleet.manager.fault = change_the_status
     fleet.until(lambda: fleet.serving() or next(counter) > 500)
     assert fleet.serving() == {0: "v1"}
+
+
+def test_the_status_names_a_missing_host_path_although_only_an_event_reports_it(fleet: Fleet) -> None:
+    fleet.cluster.offline.add("edge-0")
+    fleet.cluster.patch(world.MODEL, "little", {"spec": {"url": "/typo/m.pb"}})
+    fleet.pass_time(1)
+    metadata = download_pods(fleet)[0]["metadata"]
+    accepted = {"startTime": "2001-09-09T01:46:40Z", "containerStatuses": [waiting("ContainerCreating")]}
+    fleet.cluster.patch(world.POD, metadata["name"], {"status": accepted}, subresource="status")
+    event = {"type": "Warning", "reason": "FailedMount", "message": "/typo is not a directory"}
+    about = {"kind": "Pod", "namespace": "ns", "name": metadata["name"], "uid": metadata["uid"]}
+    name = {"name": "mount", "namespace": "ns"}
+    fleet.cluster.create({"apiVersion": "v1", "kind": "Event", "metadata": name, "involvedObject": about, **event})
+    fleet.pass_time(20)
+    assert (fleet.serving(), fleet.site(0)["reason"]) == ({0: "v1"}, "FailedMount")
+    assert "/typo is not a directory" in fleet.condition("RolledOut")["message"]
