@@ -144,7 +144,7 @@ class Cache:
         If deleting all these downloads would free fewer than `needed` bytes, nothing is deleted.
         """
         with _locked(self.lock_file):
-            leases = sorted(self._leases.iterdir(), key=_expiry)
+            leases = sorted(self._leases.iterdir(), key=lambda lease: (_expiry(lease), lease.suffix == _KEPT))
             idle = [lease for lease in leases if not _is_held(lease)]
             for count in range(len(idle) + 1):
                 in_use = self._sizes([lease for lease in leases if lease not in idle[:count]])
