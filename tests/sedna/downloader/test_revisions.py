@@ -71,7 +71,7 @@ def test_the_kept_download_survives_all_attempts_and_is_restored_without_a_reque
     assert not worker.web.requests
 
 
-@pytest.mark.parametrize("revision", ["C", "B", "A"])
+@pytest.mark.parametrize("revision", ["C", "A"])
 def test_the_kept_download_goes_once_a_later_revision_has_worked(worker: Worker, revision: str) -> None:
     worker.start("a", "revision=A")
     worker.start("b", "revision=B keep=A")

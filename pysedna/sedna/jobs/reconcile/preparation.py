@@ -204,7 +204,7 @@ def _step(
 
 
 def _smallest(build: Callable[..., dict[str, Any]], dry_run: DryRun) -> dict[str, Any] | Problem:
-    """Return the download pod with the smallest requests that the API server accepts, or else the server's last error."""
+    """Return the download pod with the smallest requests that the API server accepts, or else its last error."""
     if (error := dry_run(pod := build(requests=NO_REQUESTS))) is None:
         return pod
     for requests in (minimum_requests(error.message), SMALL_REQUESTS, None):

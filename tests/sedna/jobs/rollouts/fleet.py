@@ -69,7 +69,7 @@ class Fleet:
         return {
             int(node.removeprefix("edge-")): pod["spec"]["initContainers"][0]["args"][0].removeprefix(STORE)
             for node, pod in self.workers().items()
-            if "deletionTimestamp" not in pod["metadata"]
+            if "deletionTimestamp" not in pod["metadata"] and "initContainers" in pod["spec"]
             if any((each["type"], each["status"]) == ("Ready", "True") for each in pod["status"].get("conditions", ()))
         }
 
