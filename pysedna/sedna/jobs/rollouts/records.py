@@ -90,6 +90,7 @@ class Site(Base, frozen=True, kw_only=True):
     :param name: the name of the worker's job. People know the site by this name.
     :param model: the name of the Model that the job's spec gives to the worker, if any.
     :param cause: why the site is in the state Failing.
+    :param unready_since: since when a worker that is not on trial has had no ready pod.
     :param version: the version of the Model that the worker runs, or is about to run.
     :param good: the template that last worked. The template itself is in the annotation `TEMPLATE`.
     :param ticket: the ticket with which the latest replacement began, if that replacement needed one.
@@ -109,6 +110,7 @@ class Site(Base, frozen=True, kw_only=True):
     model: str = ""
     state: State = "Starting"
     cause: str = ""
+    unready_since: float | None = None
     version: Version | None = None
     good: Revision | None = None
     trial: Trial | None = None

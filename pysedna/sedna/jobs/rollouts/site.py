@@ -32,6 +32,7 @@ DEADLINE = f"{GROUP}/progress-deadline-seconds"
 DEFAULT_DEADLINE = 600.0  # seconds, as `progressDeadlineSeconds` of a Deployment
 MIN_READY_SECONDS = 10.0  # how long a worker without a readiness probe must stay up
 RECOVERY_SECONDS = 10.0  # how long a new worker may report errors, for example because the camera is not free yet
+UNREADY_SECONDS = 30.0  # how long a worker that has passed its trial may be unready
 FRESH_SECONDS = 15.0  # how long a download pod's success shows that the node is online and that the URL works
 ANSWER_SECONDS = 30.0  # how long a site may hold a place without having begun its replacement
 
@@ -75,8 +76,7 @@ def judge(site: Site, worker: Worker, rollout: Rollout | None, ticket: Ticket | 
     :param rollout: the record of the worker's Model, if any.
     :param ticket: the site's entry in `Rollout.tickets`, if any.
     """
-    site = replace(site, state=worker.state, cause=worker.cause if worker.state == "Failing" else "")
-    site = _notice_template(site, worker, rollout)
+    site = _notice_state(_notice_template(site, worker, rollout), worker, now)
     if site.trial is not None:
         site = _judge_trial(site, site.trial, worker, rollout, now)
     # A site without a last good template has nothing better to go back to, so it does not wait for the verdict.
@@ -107,7 +107,7 @@ def goal_of(site: Site, worker: Worker, rollout: Rollout | None) -> Revision | N
     if rollout is not None and is_stopped(site, worker, rollout):
         if _is_outdated(site, worker) and site.version is not None and not site.waiting:
             goals.insert(0, worker.with_version(site.version))
-        elif site.version == rollout.version and site.state == "Failing" and site.trial is None and rollout.previous:
+        elif site.version == rollout.version and rollout.previous is not None and _has_no_way_back(site):
             goals.insert(0, worker.with_version(rollout.previous))
     for goal in goals:
         has_failed = site.failure is not None and site.failure.spec_hash == goal.spec_hash
@@ -161,7 +161,7 @@ def pass_on(site: Site, ticket: Ticket | None) -> Site:
 def pause(site: Site, ticket: Ticket | None) -> Site:
     """Return the record of a site whose job is paused or invalid, so that the manager cannot change the worker."""
     trial = None if site.trial is None else Trial(spec_hash=site.trial.spec_hash)
-    return replace(pass_on(site, ticket), state="Paused", cause="", trial=trial)
+    return replace(pass_on(site, ticket), state="Paused", cause="", unready_since=None, trial=trial)
 
 
 def revision_to_run(site: Site, worker: Worker, rollout: Rollout | None) -> Revision:
@@ -177,7 +177,7 @@ def revision_to_run(site: Site, worker: Worker, rollout: Rollout | None) -> Revi
 
 def seconds_left(site: Site, worker: Worker, now: float) -> float | None:
     """Return the seconds until `judge` or `proceed` may decide otherwise even though nothing has changed."""
-    waits = [(site.checking_since, ANSWER_SECONDS)]
+    waits = [(site.checking_since, ANSWER_SECONDS), (site.unready_since, UNREADY_SECONDS)]
     if (trial := site.trial) is not None and trial.ready is not None:
         waits.append((trial.ready, MIN_READY_SECONDS))
     elif trial is not None:
@@ -230,12 +230,28 @@ def _is_outdated(site: Site, worker: Worker) -> bool:
     return worker.latest.version is not None and site.version != worker.latest.version
 
 
+def _has_no_way_back(site: Site) -> bool:
+    """Return whether a site is down, and no trial will restore an earlier template."""
+    if site.good is None:
+        return site.state in ("Starting", "Failing")
+    return site.state == "Failing" and site.trial is None
+
+
 def _holds_ticket(site: Site) -> bool:
     return site.trial is not None and site.ticket is not None
 
 
 def _begin(site: Site, revision: Revision, ticket: Ticket | None) -> Site:
     return replace(site, version=revision.version, trial=Trial(spec_hash=revision.spec_hash), ticket=ticket)
+
+
+def _notice_state(site: Site, worker: Worker, now: float) -> Site:
+    """Return the site with the worker's state. A worker that stays unready outside a trial is failing too."""
+    is_unready = site.trial is None and worker.live is not None and worker.state in ("Starting", "Failing")
+    since = min(now, now if site.unready_since is None else site.unready_since) if is_unready else None
+    state = "Failing" if since is not None and now >= since + UNREADY_SECONDS else worker.state
+    cause = (worker.cause or "the worker is not ready") if state == "Failing" else ""
+    return replace(site, state=state, cause=cause, unready_since=since)
 
 
 def _notice_template(site: Site, worker: Worker, rollout: Rollout | None) -> Site:

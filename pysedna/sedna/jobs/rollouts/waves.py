@@ -65,7 +65,8 @@ def decide(
     rollout = _take_back_tickets(_notice_failures(rollout, sites, now), sites)
     if any(is_updated(site, rollout) and site.state == "Serving" and site.trial is None for site in sites.values()):
         rollout = replace(rollout, is_proven=True)
-    if rollout.halt is not None:
+    # A site that has relapsed either recovers or halts the rollout soon, and no other site is stopped meanwhile.
+    if rollout.halt is not None or any(_has_relapsed(site, rollout) for site in sites.values()):
         return rollout
     rollout = _issue_tickets(rollout, sites, limit) if limit else rollout
     return replace(rollout, was_complete=rollout.was_complete or is_complete(rollout, sites))
@@ -86,9 +87,10 @@ def is_complete(rollout: Rollout, sites: Sites) -> bool:
     """Return whether the version serves, and has reached all sites but the offline, paused, broken and skipped ones."""
 
     def is_pending(name: str, site: Site) -> bool:
-        ticket, is_new = rollout.tickets.get(name), site.good is None and site.trial is not None
-        is_starting = (is_new or ticket is not None) and site.state not in ("Offline", "Paused")
-        return is_waiting(site, rollout) or is_starting or (ticket is not None and not ticket.is_free)
+        has_place = name in rollout.tickets and not rollout.tickets[name].is_free
+        is_new = site.good is None and site.ticket is None and site.trial is not None and site.state == "Starting"
+        is_starting = is_new and site.version == rollout.version
+        return has_place or is_starting or is_waiting(site, rollout) or _has_relapsed(site, rollout)
 
     serves = any(is_updated(site, rollout) for site in sites.values())
     return rollout.halt is None and serves and not any(is_pending(name, site) for name, site in sites.items())
@@ -150,8 +152,8 @@ def _next_attempt(rollout: Rollout | None, now: float) -> str:
 def _notice_failures(rollout: Rollout, sites: Sites, now: float) -> Rollout:
     """Return the rollout, halted if the new version has broken a site that was serving before.
 
-    A worker can pass its trial and crash a little later. Such a crash halts the rollout too, but only until the rollout
-    is complete. After that, a crash probably has another cause.
+    A worker can pass its trial and fail a little later. Such a failure halts the rollout too, but only until the
+    rollout is complete. After that, a failure probably has another cause.
     """
     tickets, causes = dict(rollout.tickets), list[tuple[Site, str]]()
     for name, site in sorted(sites.items()):
@@ -159,16 +161,19 @@ def _notice_failures(rollout: Rollout, sites: Sites, now: float) -> Rollout:
         if ticket is not None and failure is not None and failure.ticket == ticket:
             tickets[name] = replace(ticket, has_failed=True)
             causes += [(site, failure.cause)] if ticket.version == rollout.version.id and not ticket.is_free else []
-        elif site.state == "Failing" and _was_replaced(site, rollout) and not rollout.was_complete:
+        elif site.state == "Failing" and _has_relapsed(site, rollout):
             causes.append((site, site.cause))
     halts = (Halt(site=site.name, node=site.node, cause=cause, since=now) for site, cause in causes)
     halt = rollout.halt or next((halt for halt in halts if halt.site not in rollout.skipped), None)
     return replace(rollout, tickets=tickets, halt=halt)
 
 
-def _was_replaced(site: Site, rollout: Rollout) -> bool:
-    had_place = site.ticket is not None and site.ticket.attempt == rollout.attempt and not site.ticket.is_free
-    return had_place and site.version == rollout.version and site.trial is None
+def _has_relapsed(site: Site, rollout: Rollout) -> bool:
+    """Return whether a site has passed its trial in a rollout that is still under way, but no longer serves."""
+    had_place = site.ticket is not None and site.ticket.version == rollout.version.id and not site.ticket.is_free
+    has_passed = had_place and site.version == rollout.version and site.trial is None
+    is_watched = not rollout.was_complete and site.name not in rollout.skipped
+    return has_passed and is_watched and site.state in ("Starting", "Failing")
 
 
 def _take_back_tickets(rollout: Rollout, sites: Sites) -> Rollout:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from collections import Counter
 
 import pytest
 
 from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.rollouts.records import STATE
 from pysedna.sedna.jobs.rollouts.waves import MAX_UNAVAILABLE, RESUME, read_limit
 from pysedna.testing.convergence.process import Crash
 from tests.sedna.jobs import make, world
@@ -165,8 +167,10 @@ def test_during_a_halt_a_new_service_and_an_edited_service_get_the_last_good_mod
     assert halted.workers()["edge-1"]["spec"]["containers"][0]["image"] == "worker:2"
 
 
-def test_a_service_that_started_with_the_bad_model_gets_the_last_good_model_at_the_halt(fleet: Fleet) -> None:
-    fleet.ship("crash")
+@pytest.mark.parametrize("url", ["crash", "hang"])
+def test_a_service_that_started_with_the_bad_model_gets_the_last_good_model_at_the_halt(fleet: Fleet, url: str) -> None:
+    fleet.annotate(world.JI, "site-0", "sedna.io/progress-deadline-seconds", "20")
+    fleet.ship(url)
     fleet.add_site(3)
     fleet.pass_time(60)
     assert models(fleet) == ["v1"] * 4
@@ -323,3 +327,31 @@ def test_a_place_is_not_given_away_because_the_cache_lacks_the_record_of_its_sit
     fleet.manager.run_due(within=1)
     fleet.pass_time(60)
     assert models(fleet) == [None, "v1", "v1"]
+
+
+def make_unready(fleet: Fleet, index: int) -> None:
+    pod = fleet.workers()[f"edge-{index}"]["metadata"]["name"]
+    fleet.cluster.patch(world.POD, pod, {"status": {"conditions": None}}, subresource="status")
+
+
+@pytest.mark.parametrize("is_resumed", [False, True])
+def test_a_site_that_turns_unready_after_its_trial_stops_the_waves_and_then_halts(
+    fleet: Fleet, is_resumed: bool
+) -> None:
+    fleet.ship("v2")
+    fleet.until(lambda: models(fleet) == ["v2", "v2", "v1"])
+    if is_resumed:
+        (record,) = (each for each in fleet.cluster.all(REVISION) if each["metadata"]["name"].startswith("little"))
+        fleet.annotate(world.MODEL, "little", RESUME, json.loads(record["metadata"]["annotations"][STATE])["attempt"])
+    make_unready(fleet, 0)
+    fleet.pass_time(25)
+    assert (models(fleet), fleet.rollout()) == ([None, "v2", "v1"], "1/3 Running")
+    fleet.pass_time(30)
+    assert (models(fleet), fleet.rollout()) == (["v1", "v2", "v1"], "1/3 Halted")
+
+
+def test_a_broken_site_that_stays_unready_does_not_delay_the_end_of_a_rollout(fleet: Fleet) -> None:
+    fleet.add_site(3, containers=[{"name": "worker", "image": "hang"}])
+    fleet.pass_time(1)
+    fleet.ship("v2")
+    fleet.until(lambda: fleet.rollout() == "3/4 Complete" and models(fleet)[0] == "v2", 60)
