@@ -62,6 +62,7 @@ def decide(
     elif resume is not None and resume.attempt == rollout.attempt:
         skipped = tuple(sorted({*rollout.skipped, *resume.skip}))
         rollout = replace(rollout, attempt=_next_attempt(rollout, now), since=now, halt=None, skipped=skipped)
+    rollout = replace(rollout, previous=rollout.previous or _most_served(sites, version))
     rollout = _take_back_tickets(_notice_failures(rollout, sites, now), sites)
     if any(is_updated(site, rollout) and site.state == "Serving" and site.trial is None for site in sites.values()):
         rollout = replace(rollout, is_proven=True)
@@ -128,14 +129,17 @@ def _first(version: Version, sites: Sites, now: float) -> Rollout:
     """Return the rollout of a Model that has no record.
 
     The Model may have been deleted and created again in the middle of a rollout. So the tickets that are in use or have
-    failed, and the last good version, are taken from the sites.
+    failed are taken from the sites.
     """
     failed = {name: site.failure.ticket for name, site in sites.items() if site.failure and site.failure.ticket}
     in_use = {name: site.ticket for name, site in sites.items() if site.ticket and site.trial}
-    served = Counter(site.good.version for site in sites.values() if site.good and site.good.version != version)
-    previous = next((each for each, _ in served.most_common()), None)
-    attempt = _next_attempt(None, now)
-    return Rollout(version=version, attempt=attempt, since=now, previous=previous, tickets={**failed, **in_use})
+    return Rollout(version=version, attempt=_next_attempt(None, now), since=now, tickets={**failed, **in_use})
+
+
+def _most_served(sites: Sites, other_than: Version) -> Version | None:
+    """Return the version that has worked at most sites, for a rollout that knows no last good version."""
+    served = Counter(site.good.version for site in sites.values() if site.good is not None)
+    return next((version for version, _ in served.most_common() if version not in (None, other_than)), None)
 
 
 def _start(earlier: Rollout, version: Version, now: float) -> Rollout:

@@ -355,3 +355,14 @@ def test_a_broken_site_that_stays_unready_does_not_delay_the_end_of_a_rollout(fl
     fleet.pass_time(1)
     fleet.ship("v2")
     fleet.until(lambda: fleet.rollout() == "3/4 Complete" and models(fleet)[0] == "v2", 60)
+
+
+def test_the_last_good_model_is_known_even_if_the_edit_comes_right_after_the_first_start() -> None:
+    fleet = Fleet(0)
+    fleet.add_site(0)
+    fleet.until(fleet.serving)
+    fleet.ship("crash")
+    fleet.pass_time(40)
+    fleet.add_site(1)
+    fleet.pass_time(5)
+    assert models(fleet) == ["v1", "v1"]
