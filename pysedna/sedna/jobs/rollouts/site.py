@@ -33,8 +33,7 @@ DEFAULT_DEADLINE = 600.0  # seconds, as `progressDeadlineSeconds` of a Deploymen
 MIN_READY_SECONDS = 10.0  # how long a worker without a readiness probe must stay up
 RECOVERY_SECONDS = 10.0  # how long a new worker may report errors, for example because the camera is not free yet
 UNREADY_SECONDS = 30.0  # how long a worker that has passed its trial may be unready
-FRESH_SECONDS = 15.0  # how long a download pod's success shows that the node is online and that the URL works
-ANSWER_SECONDS = 30.0  # how long a site may hold a place without having begun its replacement
+FRESH_SECONDS = 2.0  # how long a download pod's success shows that the node is online and that the URL works
 
 Phase = Literal["ready", "starting", "failing", "stopping"]
 
@@ -147,7 +146,7 @@ def proceed(
     if ticket.version == goal.version.id and site.state in allowed and not is_stopped(site, worker, rollout):
         if download is None:
             return _begin(pass_on(site, ticket), goal, ticket)
-        if not site.obstacle and site.checking_since is not None and 0 <= now - site.checking_since < ANSWER_SECONDS:
+        if not site.obstacle and site.checking_since is not None and 0 <= now - site.checking_since < worker.deadline:
             return site
     return replace(site, answered=ticket.number, checking_since=None)
 
@@ -177,7 +176,7 @@ def revision_to_run(site: Site, worker: Worker, rollout: Rollout | None) -> Revi
 
 def seconds_left(site: Site, worker: Worker, now: float) -> float | None:
     """Return the seconds until `judge` or `proceed` may decide otherwise even though nothing has changed."""
-    waits = [(site.checking_since, ANSWER_SECONDS), (site.unready_since, UNREADY_SECONDS)]
+    waits = [(site.checking_since, worker.deadline), (site.unready_since, UNREADY_SECONDS)]
     if (trial := site.trial) is not None and trial.ready is not None:
         waits.append((trial.ready, MIN_READY_SECONDS))
     elif trial is not None:

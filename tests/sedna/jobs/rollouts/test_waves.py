@@ -201,7 +201,7 @@ def test_an_absent_site_blocks_nobody_and_follows_the_rollout_when_it_returns(
     if absence != "offline":
         fleet.annotate(world.MODEL, "little", PAUSED, "true")
         fleet.ship(url)
-        fleet.pass_time(20)
+        fleet.pass_time(3)
     set_absent(True)
     fleet.ship(url)
     fleet.annotate(world.MODEL, "little", PAUSED, None)
