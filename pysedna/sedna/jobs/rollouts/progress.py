@@ -81,6 +81,7 @@ class Progress:
             parts.append(f"{site.name} is {site.state.lower()} and keeps its place; skip the site with `{skip}`")
         for site in self.unprepared[:1]:
             parts.append(f"waiting for {_names(self.unprepared)}: {site.obstacle}")
+            parts += [f"skip the site with `{shlex.join(self.command(site.name))}`"] if self.updated else []
         if self.left_out:
             parts.append(f"offline, paused, skipped or not ready: {_names(self.left_out)}")
         return "; ".join(parts)

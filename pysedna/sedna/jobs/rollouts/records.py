@@ -93,6 +93,7 @@ class Site(Base, frozen=True, kw_only=True):
     :param unready_since: since when a worker that is not on trial has had no ready pod.
     :param version: the version of the Model that the worker runs, or is about to run.
     :param good: the template that last worked. The template itself is in the annotation `TEMPLATE`.
+    :param bad_template: the template part of the job's spec hash, if an edit of the job itself has failed.
     :param ticket: the ticket with which the latest replacement began, if that replacement needed one.
     :param answered: the number of the last ticket that the site has used or declined.
     :param waiting: the spec hash with which the site has been waiting for a ticket since before a halt.
@@ -115,6 +116,7 @@ class Site(Base, frozen=True, kw_only=True):
     good: Revision | None = None
     trial: Trial | None = None
     failure: Failure | None = None
+    bad_template: str = ""
     ticket: Ticket | None = None
     answered: int = 0
     waiting: str = ""

@@ -23,7 +23,7 @@ from typing import Literal
 from msgspec.structs import replace
 
 from pysedna.sedna.api.common import GROUP
-from pysedna.sedna.jobs.children.labels import models_hash
+from pysedna.sedna.jobs.children.labels import models_hash, template_part
 from pysedna.sedna.jobs.children.problems import DOWNLOADING, INVALID_ANNOTATION, Problem
 from pysedna.sedna.jobs.children.references import Version
 from pysedna.sedna.jobs.rollouts.records import Failure, Revision, Rollout, Site, State, Ticket, Trial
@@ -82,6 +82,9 @@ def judge(site: Site, worker: Worker, rollout: Rollout | None, ticket: Ticket | 
     has_passed = site.trial is None or (site.good is None and site.trial.spec_hash == worker.live)
     if has_passed and worker.phase == "ready" and worker.can_save and worker.live is not None:
         site = replace(site, good=Revision(spec_hash=worker.live, version=site.version))
+    has_worked = site.good is not None and template_part(site.good.spec_hash) == site.bad_template
+    if has_worked or site.bad_template != template_part(worker.latest.spec_hash):
+        site = replace(site, bad_template="")
     if site.failure is not None and not _still_matters(site.failure, site, worker, rollout):
         site = replace(site, failure=None)
     is_new = ticket is not None and ticket.number > site.answered and site.checking_since is None
@@ -297,6 +300,12 @@ def _judge_trial(site: Site, trial: Trial, worker: Worker, rollout: Rollout | No
     if is_rollback and site.failure is not None and site.failure.spec_hash != trial.spec_hash:
         return replace(site, trial=None, failure=replace(site.failure, rollback_cause=cause))
     site = replace(site, failure=Failure(spec_hash=trial.spec_hash, cause=cause, ticket=site.ticket))
+    if (
+        site.ticket is None
+        and site.good is not None
+        and template_part(site.good.spec_hash) != template_part(trial.spec_hash)
+    ):
+        site = replace(site, bad_template=template_part(trial.spec_hash))
     return replace(site, trial=None) if is_rollback else _go_back(site)
 
 

@@ -80,8 +80,12 @@ def is_updated(site: Site, rollout: Rollout) -> bool:
 
 
 def is_waiting(site: Site, rollout: Rollout) -> bool:
-    """Return whether a site serves an older version, and the rollout has yet to replace it."""
-    return site.state == "Serving" and site.version != rollout.version and site.name not in rollout.skipped
+    """Return whether a site serves an older version, and the rollout has yet to replace it.
+
+    A site whose own template has failed gets one try, because that template may need the new version.
+    """
+    is_left_out = site.name in rollout.skipped or (bool(site.bad_template) and _has_tried(site, rollout))
+    return site.state == "Serving" and site.version != rollout.version and not is_left_out
 
 
 def is_complete(rollout: Rollout, sites: Sites) -> bool:
@@ -164,7 +168,8 @@ def _notice_failures(rollout: Rollout, sites: Sites, now: float) -> Rollout:
         ticket, failure = tickets.get(name), site.failure
         if ticket is not None and failure is not None and failure.ticket == ticket:
             tickets[name] = replace(ticket, has_failed=True)
-            causes += [(site, failure.cause)] if ticket.version == rollout.version.id and not ticket.is_free else []
+            is_due_to_model = ticket.version == rollout.version.id and not ticket.is_free and not site.bad_template
+            causes += [(site, failure.cause)] if is_due_to_model else []
         elif site.state == "Failing" and _has_relapsed(site, rollout):
             causes.append((site, site.cause))
     halts = (Halt(site=site.name, node=site.node, cause=cause, since=now) for site, cause in causes)
@@ -178,6 +183,11 @@ def _has_relapsed(site: Site, rollout: Rollout) -> bool:
     has_passed = had_place and site.version == rollout.version and site.trial is None
     is_watched = not rollout.was_complete and site.name not in rollout.skipped
     return has_passed and is_watched and site.state in ("Starting", "Failing")
+
+
+def _has_tried(site: Site, rollout: Rollout) -> bool:
+    ticket = site.failure.ticket if site.failure is not None else None
+    return ticket is not None and ticket.attempt == rollout.attempt
 
 
 def _take_back_tickets(rollout: Rollout, sites: Sites) -> Rollout:
@@ -198,24 +208,20 @@ def _issue_tickets(rollout: Rollout, sites: Sites, limit: int) -> Rollout:
             number = sites[name].answered + 1
             tickets[name] = Ticket(number=number, version=version, attempt=rollout.attempt, is_free=is_free)
 
-    def has_tried(site: Site) -> bool:
-        ticket = site.failure.ticket if site.failure is not None else None
-        return ticket is not None and ticket.attempt == rollout.attempt
-
     def places(*, of_this_version: bool) -> int:
         return sum(not each.is_free and (each.version == version or not of_this_version) for each in tickets.values())
 
     prepared = [
         name
-        for name in sorted(sites, key=lambda name: (sites[name].failure is None, name))
+        for name in sorted(sites, key=lambda name: (bool(sites[name].bad_template), sites[name].failure is None, name))
         if sites[name].prepared == version and name not in tickets and sites[name].name not in rollout.skipped
     ]
     room = limit - places(of_this_version=False)
     room = room if rollout.is_proven else min(room, 1 - places(of_this_version=True))
-    issue([name for name in prepared if sites[name].state == "Serving"][: max(0, room)], is_free=False)
+    issue([name for name in prepared if is_waiting(sites[name], rollout)][: max(0, room)], is_free=False)
     # A site that does not serve has nothing to lose, and the new version may be its repair. But such a site may only be
     # rebooting, so it lets the first wave finish.
     if rollout.is_proven or not places(of_this_version=True):
         broken = [name for name in prepared if sites[name].state in ("Starting", "Failing")]
-        issue([name for name in broken if not has_tried(sites[name])], is_free=True)
+        issue([name for name in broken if not _has_tried(sites[name], rollout)], is_free=True)
     return replace(rollout, tickets=tickets)

@@ -366,3 +366,14 @@ def test_the_last_good_model_is_known_even_if_the_edit_comes_right_after_the_fir
     fleet.add_site(1)
     fleet.pass_time(5)
     assert models(fleet) == ["v1", "v1"]
+
+
+def test_a_site_whose_own_edit_has_failed_gets_one_try_and_halts_nothing(fleet: Fleet) -> None:
+    fleet.edit_site(0, args=["crash"])
+    fleet.pass_time(40)
+    for url in ("v2", "v3"):
+        fleet.ship(url)
+        fleet.pass_time(100)
+        assert (models(fleet), fleet.rollout()) == (["v1", url, url], "2/3 Complete")
+    fleet.edit_site(0, image="worker:2")
+    fleet.until(lambda: fleet.rollout() == "3/3 Complete")
