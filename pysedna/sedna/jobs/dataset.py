@@ -19,7 +19,7 @@ from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile.conditions import READY, find
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
-from pysedna.sedna.jobs.reconcile.references import USABLE, Readiness, ReferenceReporter, status
+from pysedna.sedna.jobs.reconcile.references import PAUSED, USABLE, Readiness, ReferenceReporter, status
 
 # How long to wait for a node to report the number of samples. A local controller reads the Dataset's file as soon as it
 # receives the Dataset, and then every 60 s.
@@ -59,12 +59,16 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
         requeue_after = judge(seen.get("status") or {}).requeue_after
         return None if requeue_after is None else Result(requeue_after=requeue_after)
 
+    def while_paused(obj: dict[str, Any], context: Context) -> None:
+        seen = Object.from_dict(obj)
+        reporter.report(seen, None, context, lambda stored, now: status(seen, stored, PAUSED, now))
+
     return manager.reconciler(
         DATASET,
         reconcile,
         name=DATASET.kind.lower(),
         report_status=False,
-        while_paused=reporter.while_paused,
+        while_paused=while_paused,
         watches=[reporter.secrets],
     )
 

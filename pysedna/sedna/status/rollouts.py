@@ -88,6 +88,9 @@ def _problems(rollout: Rollout) -> Iterator[Finding]:
         yield problem("is halted", _halt_message(halt), advice, command, retry, skip)
     if rollout.invalid:
         yield problem("has an invalid setting", _sentence(f"The {rollout.invalid}"), "Correct the Model.", model)
+    if rollout.paused and rollout.waiting:
+        resume = ("kubectl", "annotate", *model[2:], "pysedna.io/paused-")
+        yield problem("is paused", "No further site is replaced.", "Remove the annotation to go on.", resume)
     if stuck := rollout.stuck:
         site = stuck[0]
         became = "went offline" if site.state == "Offline" else "was paused"

@@ -10,9 +10,11 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from informers import Object, ObjectKey
 from informers.objects import rfc3339
+from pysedna.controller import is_paused
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.rollouts import records
 from pysedna.sedna.jobs.rollouts.progress import progress_of
+from pysedna.sedna.jobs.rollouts.site import read_deadline
 from pysedna.sedna.jobs.rollouts.waves import Sites, read_limit, read_resume
 from pysedna.sedna.status.observe import clean
 from pysedna.sedna.status.snapshot import Halt, Rollout, Site
@@ -89,6 +91,7 @@ def _rollout(model: Object, record: records.Rollout, sites: Sites) -> Rollout:
         stuck=convert(progress.stuck),
         unprepared=convert(progress.unprepared),
         skip=() if blocker is None else tuple(progress.command(blocker)),
+        paused=is_paused(model),
         invalid=_invalid_annotation(model.annotations, record, sites),
     )
 
@@ -103,7 +106,7 @@ def _reasons(left_out: Iterable[records.Site], record: records.Rollout) -> dict[
 
 
 def _invalid_annotation(annotations: Mapping[str, str], record: records.Rollout, sites: Sites) -> str:
-    results = read_limit(annotations, len(sites)), read_resume(annotations, record, sites)
+    results = read_limit(annotations, len(sites)), read_resume(annotations, record, sites), read_deadline(annotations)
     return next((clean(result.message) for result in results if isinstance(result, Problem)), "")
 
 

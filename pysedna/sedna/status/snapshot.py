@@ -201,6 +201,7 @@ class Rollout(_Value, frozen=True):
     unprepared: tuple[Site, ...] = ()
     skip: tuple[str, ...] = ()
     invalid: str = ""
+    paused: bool = False
 
     @property
     def id(self) -> str:

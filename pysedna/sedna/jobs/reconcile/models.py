@@ -10,10 +10,11 @@ import time
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from informers import NotFoundError, Object, ObjectKey
-from pysedna.controller import Context, Controller, Manager
+from pysedna.controller import Context, Controller, Manager, is_paused
 from pysedna.sedna.api.common import MODEL
 from pysedna.sedna.jobs.children.problems import ROLLOUT_HALTED, Problem, combine
 from pysedna.sedna.jobs.children.references import Version, read_model
@@ -22,7 +23,7 @@ from pysedna.sedna.jobs.reconcile import record_store
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, set_condition
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
 from pysedna.sedna.jobs.reconcile.record_store import RecordStore
-from pysedna.sedna.jobs.reconcile.references import USABLE, Readiness, ReferenceReporter, status
+from pysedna.sedna.jobs.reconcile.references import PAUSED, USABLE, Readiness, ReferenceReporter, status
 from pysedna.sedna.jobs.rollouts import waves
 from pysedna.sedna.jobs.rollouts.progress import Progress, progress_of
 from pysedna.sedna.jobs.rollouts.records import REVISION, Site, annotations_of, read_rollout, read_site, rollout_name
@@ -48,14 +49,20 @@ def add_model_controller(manager: Manager, options: JobOptions | None) -> Contro
         problem = combine([reporter.problem(seen, Input("spec.url", model=seen.name), context), mistake])
         if problem is None and progress is not None and progress.halt is not None:
             problem = Problem(ROLLOUT_HALTED, progress.halt_message)
-        reporter.report(seen, problem, context, lambda stored, now: _status(seen, stored, problem, progress, now))
+        ready = USABLE if problem is None else Readiness(False, problem.reason, problem.message)
+        reporter.report(seen, problem, context, partial(_status, seen, ready, progress))
+
+    def while_paused(obj: dict[str, Any], context: Context) -> None:
+        """Issue no tickets, but keep following the sites, so that the progress stays true and a failure still halts."""
+        seen = Object.from_dict(obj)
+        reporter.report(seen, None, context, partial(_status, seen, PAUSED, _roll_out(seen, records, context)[0]))
 
     return manager.reconciler(
         MODEL,
         reconcile,
         name=name,
         report_status=False,
-        while_paused=reporter.while_paused,
+        while_paused=while_paused,
         watches=[reporter.secrets, records.watch_of_model()],
         event_delay=lambda key, event: _BATCH_SECONDS if event.new and event.new.kind == REVISION.kind else 0.0,
     )
@@ -81,7 +88,7 @@ def _roll_out(seen: Object, records: RecordStore, context: Context) -> tuple[Pro
         rollout,
         Version.of(model),
         sites,
-        limit=0 if isinstance(limit, Problem) else limit,
+        limit=0 if isinstance(limit, Problem) or is_paused(seen) else limit,
         resume=None if isinstance(resume, Problem) else resume,
         now=time.time(),
     )
@@ -98,9 +105,9 @@ def _read_again(record: ObjectKey, model: str, context: Context) -> dict[str, Si
 
 
 def _status(
-    seen: Object, stored: Mapping[str, Any], problem: Problem | None, progress: Progress | None, now: str
+    seen: Object, ready: Readiness, progress: Progress | None, stored: Mapping[str, Any], now: str
 ) -> StatusChange:
-    change = status(seen, stored, USABLE if problem is None else Readiness(False, problem.reason, problem.message), now)
+    change = status(seen, stored, ready, now)
     if progress is None:
         conditions = [condition for condition in change.conditions if condition.get("type") != ROLLED_OUT]
         return replace(change, fields={"rollout": None}, conditions=conditions)

@@ -45,6 +45,7 @@ class Readiness:
 
 
 USABLE = Readiness(True, "Usable", "jobs can refer to it; whether the file exists is not checked")
+PAUSED = Readiness("Unknown", PAUSE.reason, PAUSE.message)
 
 
 class ReferenceReporter:
@@ -86,11 +87,6 @@ class ReferenceReporter:
                 self._recorder.event(seen, "Warning", problem.reason, problem.message)
             return False
         return True
-
-    def while_paused(self, obj: dict[str, Any], context: Context) -> None:
-        """Report in the status that an object is paused."""
-        seen, unknown = Object.from_dict(obj), Readiness("Unknown", PAUSE.reason, PAUSE.message)
-        self.report(seen, None, context, lambda stored, now: status(seen, stored, unknown, now))
 
 
 def status(seen: Object, stored: Mapping[str, Any], ready: Readiness, now: str) -> StatusChange:

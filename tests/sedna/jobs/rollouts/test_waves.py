@@ -89,6 +89,7 @@ def test_a_url_that_expires_while_sites_wait_stops_none_of_them(fleet: Fleet) ->
     fleet.ship("v2")
     fleet.pass_time(60)
     assert {fleet.site(index)["reason"] for index in range(3)} == {"WaitingForWave"}
+    assert fleet.rollout() == "0/3 Running"
     fleet.gone.add("v2")
     fleet.annotate(world.MODEL, "little", PAUSED, None)
     fleet.pass_time(100)
