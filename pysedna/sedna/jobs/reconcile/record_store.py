@@ -82,13 +82,20 @@ def save(
     changed = {
         key: value for key, value in annotations.items() if stored is None or stored.annotations.get(key) != value
     }
-    references = [owner_reference(owner, block_owner_deletion=False)]
+    identity = {
+        "labels": {RECORD: "rollout" if owner.kind == MODEL.kind else "site"},
+        "ownerReferences": [owner_reference(owner, block_owner_deletion=False)],
+    }
     with _unless_stale():
         if stored is None:
-            labels = {RECORD: "rollout" if owner.kind == MODEL.kind else "site"}
             given = {key: value for key, value in changed.items() if value is not None}
-            metadata = {"name": name, "namespace": owner.namespace, "labels": labels, "annotations": given}
-            resource.create({"metadata": {**metadata, "ownerReferences": references}, "data": {}, "revision": 1})
+            metadata = {"name": name, "namespace": owner.namespace, "annotations": given, **identity}
+            try:
+                resource.create({"metadata": metadata, "data": {}, "revision": 1})
+            except AlreadyExistsError:
+                # Either the cache is stale, or someone has removed what the cache finds the record by.
+                resource.patch(ObjectKey(owner.namespace, name), {"metadata": identity})
+                raise
         elif changed:
             patch = {"metadata": {"resourceVersion": stored.resource_version, "annotations": changed}}
             resource.patch(stored.key, patch)

@@ -378,3 +378,12 @@ def test_a_site_whose_own_edit_has_failed_gets_one_try_and_halts_nothing(fleet: 
         assert (models(fleet), fleet.rollout()) == (["v1", url, url], "2/3 Complete")
     fleet.edit_site(0, image="worker:2")
     fleet.until(lambda: fleet.rollout() == "3/3 Complete")
+
+
+@pytest.mark.parametrize("field", ["labels", "ownerReferences"])
+def test_a_record_gets_back_its_label_and_its_owner(fleet: Fleet, field: str) -> None:
+    for record in fleet.cluster.all(REVISION):
+        fleet.cluster.patch(REVISION, record["metadata"]["name"], {"metadata": {field: None}})
+    fleet.ship("v2")
+    fleet.until(lambda: models(fleet) == ["v2"] * 3, 60)
+    assert all(field in record["metadata"] for record in fleet.cluster.all(REVISION))
