@@ -1,10 +1,13 @@
 """Sedna, installed as docs/sedna/deploying.md says, runs jobs in containers."""
 
 import json
+import re
 import shlex
 import shutil
 import sys
 from collections.abc import Iterator
+from contextlib import contextmanager
+from itertools import groupby
 from typing import Any
 
 import pytest
@@ -20,6 +23,8 @@ IMAGES = [
     {"name": "kubeedge/sedna-lc", "newName": "lc", "newTag": "1"},
     {"name": "kubeedge/sedna-kb", "newName": "pause", "newTag": "1"},
 ]
+STORE = {"name": "store", "hostPath": {"path": "/store", "type": "DirectoryOrCreate"}}
+STORE_MOUNT = {"name": "store", "mountPath": "/store"}
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -170,24 +175,31 @@ def test_pinned_workers_keep_running_through_an_outage_that_evicts_other_pods(no
     node.host("kubectl delete fe/outage --cascade=foreground")
 
 
+@contextmanager
+def web_server(node: Node, arguments: list[str]) -> Iterator[None]:
+    """Run Python with `arguments` in a pod that listens on port 8099 of the node. Afterwards, delete all services."""
+    server: dict[str, Any] = {"name": "server", "image": "python:3.13-slim", "command": ["python", *arguments]}
+    server |= {"readinessProbe": {"tcpSocket": {"port": 8099}, "periodSeconds": 2}, "volumeMounts": [STORE_MOUNT]}
+    spec = {"hostNetwork": True, "terminationGracePeriodSeconds": 0, "containers": [server], "volumes": [STORE]}
+    node.wait("node/cloud --for condition=MemoryPressure=False")  # the pods are BestEffort
+    node.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "server"}, "spec": spec})
+    node.wait("pod/server --for condition=Ready")
+    yield
+    node.host("kubectl delete featureextractionservices --all --all-namespaces --cascade=foreground")
+    node.host("kubectl delete pod/server")
+
+
 @pytest.fixture
 def hub(node: Node) -> Iterator[dict[str, Any]]:
     """Run a hub on the node, and yield the fields of a container that prints the weights of its Model."""
     program = (ROOT / "tests/sedna/fake_hub.py").read_text() + 'FakeHub("10.0.2.15", 8099).serve_forever()'
-    server = {"name": "hub", "image": "python:3.13-slim", "command": ["python", "-c", program]}
-    server["readinessProbe"] = {"tcpSocket": {"port": 8099}, "periodSeconds": 2}
-    spec = {"hostNetwork": True, "terminationGracePeriodSeconds": 0, "containers": [server]}
-    node.wait("node/cloud --for condition=MemoryPressure=False")  # the pods are BestEffort
-    node.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "hub"}, "spec": spec})
-    node.wait("pod/hub --for condition=Ready")
-    yield {
-        "name": "worker",
-        "image": "python:3.13-slim",
-        "command": ["sh", "-c", "cat $MODEL_URL/model.safetensors; echo; exec catatonit -P"],
-        "env": [{"name": "HF_ENDPOINT", "value": "http://10.0.2.15:8099"}],
-    }
-    node.host("kubectl delete featureextractionservices --all --all-namespaces --cascade=foreground")
-    node.host("kubectl delete pod/hub")
+    with web_server(node, ["-c", program]):
+        yield {
+            "name": "worker",
+            "image": "python:3.13-slim",
+            "command": ["sh", "-c", "cat $MODEL_URL/model.safetensors; echo; exec catatonit -P"],
+            "env": [{"name": "HF_ENDPOINT", "value": "http://10.0.2.15:8099"}],
+        }
 
 
 def serve_from_the_hub(node: Node, namespace: str, pod_spec: dict[str, Any]) -> str:
@@ -229,6 +241,92 @@ def test_a_restricted_worker_gets_a_model_from_a_hub(node: Node, hub: dict[str, 
     context |= {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
     resources = {"limits": {"memory": "128Mi"}}
     serve_from_the_hub(node, "strict", {"containers": [{**hub, "securityContext": context, "resources": resources}]})
+
+
+SITES = ("site-0", "site-1", "site-2")
+SITE_WORKER = """
+    read -r model <"$MODEL_URL"
+    if [ "$model" = broken ]; then echo "$0 crashes" >>/store/log; exit 1; fi
+    trap 'echo "$0 stops" >>/store/log; exit' TERM
+    echo "$0 serves $model" >>/store/log
+    sleep infinity & wait
+"""
+
+
+@pytest.fixture
+def store(node: Node) -> Iterator[str]:
+    """Serve the models `one`, `two` and `broken` from the node's folder /store, and yield the folder's URL."""
+    node.guest("mkdir -p /store; cd /store; : >log; for model in one two broken; do echo $model >$model; done")
+    with web_server(node, ["-m", "http.server", "--directory=/store", "8099"]):
+        yield "http://10.0.2.15:8099"
+
+
+def free_millicores(node: Node) -> int:
+    """Return how much of the node's only CPU no pod has requested."""
+    requested = re.search(r"^  cpu +(\d+)m? ", node.host("kubectl describe node/cloud"), re.MULTILINE)
+    assert requested is not None
+    return 1000 - int(requested[1])
+
+
+def site(name: str, millicores: int) -> dict[str, Any]:
+    """Return a service whose worker logs what it does. The image of its sidecar does not have the command `true`."""
+    worker: dict[str, Any] = {"name": "worker", "image": "python:3.13-slim", "command": ["sh", "-c", SITE_WORKER, name]}
+    worker |= {"volumeMounts": [STORE_MOUNT], "resources": {"requests": {"cpu": f"{millicores}m"}}}
+    spec = {"hostNetwork": True, "volumes": [STORE], "containers": [worker, {"name": "sidecar", "image": "pause:1"}]}
+    return {
+        "apiVersion": "sedna.io/v1alpha1",
+        "kind": "FeatureExtractionService",
+        "metadata": {"name": name},
+        "spec": {"model": {"name": "fleet"}, "template": {"spec": spec}},
+    }
+
+
+def test_a_good_model_reaches_all_sites_of_a_full_node_and_a_bad_model_stops_only_one(node: Node, store: str) -> None:
+    def ship(model: str) -> None:
+        named = {"apiVersion": "sedna.io/v1alpha1", "kind": "Model", "metadata": {"name": "fleet"}}
+        node.apply({**named, "spec": {"url": f"{store}/{model}", "format": "txt"}})
+
+    def log() -> list[str]:
+        return node.guest("cat /store/log").splitlines()
+
+    def message(service: str) -> str:
+        return node.host(f"kubectl get fe/{service} --output 'jsonpath={{.status.message}}'")
+
+    share = free_millicores(node) // len(SITES)
+    ship("one")
+    node.apply(*(site(name, share) for name in SITES))
+    node.wait("model/fleet --for jsonpath={.status.rollout.progress}=3/3")
+    assert free_millicores(node) < len(SITES)
+    until(lambda: sorted(log()) == [f"{name} serves one" for name in SITES], "all sites have read the model")
+
+    ship("two")
+    for count in range(1, len(SITES) + 1):  # a slow guest needs a timeout for each wave
+        until(lambda count=count: str(log()).count("serves two") >= count, f"{count} sites serve the new model")
+    node.wait("model/fleet --for condition=RolledOut")
+    replaced = log()[len(SITES) :]
+    order = [line.split()[0] for line in replaced[::2]]
+    assert sorted(order) == [*SITES]
+    assert replaced == [line for name in order for line in (f"{name} stops", f"{name} serves two")]
+
+    node.guest(": >/store/log")
+    with_typo = site("site-1", share)
+    with_typo["spec"]["template"]["spec"]["containers"][0]["image"] = "missing:1"
+    node.apply(with_typo)
+    until(lambda: re.search("old worker is kept.*(ErrImagePull|ImagePullBackOff)", message("site-1")), "the pull fails")
+    node.apply(site("site-1", share))
+    until(lambda: "old worker is kept" not in message("site-1"), "the typo is corrected")
+    assert log() == []
+
+    node.guest("rm /store/two")
+    ship("broken")
+    until(log, "the first site has stopped")
+    node.wait("model/fleet --for jsonpath={.status.rollout.phase}=Halted")
+    first = log()[0].split()[0]
+    until(lambda: f"{first} serves two" in log(), "the site has gone back")
+    node.wait(f"fe/{first} --for jsonpath={{.status.reason}}=RolledBack")
+    node.wait("fe --all --for condition=Running")
+    assert [line for line, _ in groupby(log())] == [f"{first} stops", f"{first} crashes", f"{first} serves two"]
+    assert node.host("kubectl get model/fleet --no-headers").split()[1:5] == ["False", "RolloutHalted", "0/3", "Halted"]
 
 
 def test_after_an_upgrade_a_new_pod_leads_and_serves_the_edge_nodes(node: Node) -> None:
