@@ -61,8 +61,8 @@ def pytest_collection() -> Generator[None, object, object]:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """The tests that are marked `releases` or `soak` take minutes, so they run only if `-m` names their marker."""
-    for marker in ("releases", "soak"):
+    """Tests that are marked `fleet`, `releases` or `soak` take minutes, so they run only if `-m` names the marker."""
+    for marker in ("fleet", "releases", "soak"):
         if marker not in config.option.markexpr:
             items[:] = [item for item in items if item.get_closest_marker(marker) is None]
 
