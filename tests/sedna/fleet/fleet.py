@@ -16,6 +16,7 @@ from pysedna.controller import Manager
 from pysedna.sedna.api.common import MODEL
 from pysedna.sedna.jobs.rollouts.progress import Progress, progress_of
 from pysedna.sedna.jobs.rollouts.records import RECORD, REVISION, read_rollout, read_site, rollout_name
+from pysedna.sedna.jobs.rollouts.site import DEADLINE
 from pysedna.testing import BinariesMissingError, ControlPlane
 from tests.sedna.fleet.kubelets import HEARTBEAT_SECONDS, Change, Kubelets
 from tests.sedna.fleet.managers import Managers
@@ -48,7 +49,9 @@ class Fleet:
     def create(self, url: str) -> None:
         """Create the Models and the services. The edge worker of every tenth site has no readiness probe."""
         self.client.resource("v1", "Namespace").create({"metadata": {"name": SHARED.namespace}})
-        for model in (make.model(SHARED.name, url), make.model("big")):
+        shared = make.model(SHARED.name, url)
+        shared["metadata"]["annotations"] = {DEADLINE: "7200"}  # a test may keep a new worker from starting for long
+        for model in (shared, make.model("big")):
             self.client.resource(MODEL).create(model)
         for site in self.sites:
             spec = make.inference_manifest()["spec"]
@@ -91,7 +94,7 @@ class Fleet:
             self.managers.keep_running()
             return probe()
 
-        return eventually(disturb_and_probe, what, timeout=self.timeout, interval=0.1 + len(self.sites) / 200)
+        return eventually(disturb_and_probe, what, timeout=self.timeout, interval=len(self.sites) / 50)
 
     @contextmanager
     def phase(self, name: str, *, may_be_down: int) -> Iterator[Callable[[], list[Change]]]:

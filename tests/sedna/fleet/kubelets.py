@@ -27,7 +27,8 @@ from pysedna.testing.cluster.statuses import write_pod_status
 MISSING_IMAGE = "missing:1"
 HEARTBEAT_SECONDS = 0.1
 """The pause between two heartbeats. The nodes take turns, so that a larger fleet causes no more requests."""
-_DOWNLOAD_SECONDS = 1.0
+_DOWNLOAD_SECONDS = 0.5
+_POLL_SECONDS = 1.0  # no event says that a test has changed `offline` or `slow`
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +53,7 @@ class Kubelets:
     Tests change these attributes:
 
     - `offline` has the nodes that neither see nor report anything. Their workers keep running.
+    - `slow` has the nodes on which a new worker does not start yet. Download pods still finish there.
     - `expired` has the URLs that cannot be downloaded. A node can still restore such a model from its cache.
     - `crashes` has pairs of a node and a URL. On that node, the model makes its worker exit at once.
 
@@ -65,6 +67,7 @@ class Kubelets:
 
     def __init__(self, manager: Manager, nodes: Sequence[str]) -> None:
         self.offline: set[str] = set()
+        self.slow: set[str] = set()
         self.expired: set[str] = set()
         self.crashes: set[tuple[str, str]] = set()
         self.changes: list[Change] = []
@@ -98,7 +101,7 @@ class Kubelets:
         with self._lock:
             known = self._pods.get(key)
             if (known and known.node in self.offline) or (pod and pod["spec"]["nodeName"] in self.offline):
-                return Result(requeue_after=1)
+                return Result(requeue_after=_POLL_SECONDS)
             if known is not None and (pod is None or pod.uid != known.uid):
                 self._serve(self._pods.pop(key), None)
             if pod is None:
@@ -127,6 +130,9 @@ class Kubelets:
         def advance(current: Json, container: Mapping[str, Any], restart: str, is_download: bool) -> Json:
             if container["image"] == MISSING_IMAGE:
                 return waiting_status(container, "ImagePullBackOff")
+            if known.node in self.slow and not is_download and not _only_pulls(container) and not is_running(current):
+                wakes.append(now + _POLL_SECONDS)
+                return current
             seconds, code = self._outcome(known.node, url or "", container, is_download=is_download)
             plan = containers.Plan(container["image"], 0, seconds, code, restart, backoff_base=10, backoff_max=300)
             result = containers.advance(current, plan, now, known.timestamps, uid=pod.uid)
@@ -147,7 +153,7 @@ class Kubelets:
         if is_download:
             is_restored = "--restore" in container["args"] and (node, url) in self._cached
             return _DOWNLOAD_SECONDS, Failure.REJECTED if url in self.expired and not is_restored else 0
-        if container.get("command") == ["true"]:
+        if _only_pulls(container):
             return 0, 0
         return (0, 1) if (node, url) in self.crashes else (None, 0)
 
@@ -159,3 +165,7 @@ class Kubelets:
     def _send_heartbeat(self, name: str) -> None:
         status = node_status(simulated_node(name), [], rfc3339(time.time()))
         self._nodes.patch(name, {"status": status}, subresource="status")
+
+
+def _only_pulls(container: Mapping[str, Any]) -> bool:
+    return container.get("command") == ["true"]

@@ -76,16 +76,21 @@ class Scene:
         assert self.fleet.serving(FIRST) == self.all
 
     def ship_a_good_model_while_sites_are_offline(self) -> None:
+        """The first two waves stay open until all other sites wait, so that each wave reaches its largest size."""
         fleet, offline = self.fleet, set(self.fleet.sites[::20])
+        online = self.all - offline
         with fleet.phase("a good model", may_be_down=self.quarter) as changes:
-            self.kubelets.offline = offline
+            self.kubelets.offline, self.kubelets.slow = offline, self.all
             fleet.ship(GOOD)
+            first_wave = self.wait_for_full_wave(online, size=1)
+            self.kubelets.slow = self.all - first_wave
+            self.wait_for_full_wave(online - first_wave, size=self.quarter)
+            self.kubelets.slow = set()
             self.wait_until_rolled_out(GOOD)
-            assert (fleet.serving(GOOD), fleet.serving(FIRST)) == (self.all - offline, offline)
-            first_wave = changes()[0].node
-            assert changes()[:2] == [Change(first_wave, None), Change(first_wave, GOOD)]
-            assert len(changes()) == 2 * len(self.all - offline), "a site was restarted twice"
-            self.expect_columns("True", "Usable", f"{len(self.all - offline)}/{len(self.all)}", "Complete")
+            assert (fleet.serving(GOOD), fleet.serving(FIRST)) == (online, offline)
+            assert [change.url for change in changes()[:2]] == [None, GOOD], "the second wave began too early"
+            assert len(changes()) == 2 * len(online), "a site was restarted twice"
+            self.expect_columns("True", "Usable", f"{len(online)}/{len(self.all)}", "Complete")
         with fleet.phase("the offline sites return", may_be_down=len(offline)):
             self.kubelets.offline = set()
             self.wait_for("Complete", GOOD, updated=len(self.all))
@@ -140,6 +145,20 @@ class Scene:
             return progress if progress is not None and progress.phase == phase and is_settled else None
 
         return self.fleet.until(reached, f"the rollout of {url} is {phase}")
+
+    def wait_for_full_wave(self, sites: set[str], *, size: int) -> set[str]:
+        """Wait until `size` of the sites are down and the other sites wait for their turn. Return the wave."""
+
+        def wave() -> set[str]:
+            down, progress = sites - self.kubelets.serving().keys(), self.fleet.progress(GOOD)
+            # A site that has got its place may not have stopped yet, for example because the leader was killed.
+            has_begun = progress is not None and {site.name for site in progress.replacing} <= down
+            is_full = has_begun and len(down) >= size and sites <= down | self.fleet.reporting("reaches this site")
+            return down if is_full else set()
+
+        down = self.fleet.until(wave, f"{size} sites are down, and the other sites wait")
+        assert len(down) == size
+        return down
 
     def wait_until_rolled_out(self, url: str) -> None:
         """Wait as a user would, unless the CRD drops the condition."""
