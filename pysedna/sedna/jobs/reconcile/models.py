@@ -14,7 +14,7 @@ from functools import partial
 from typing import Any
 
 from informers import NotFoundError, Object, ObjectKey
-from pysedna.controller import Context, Controller, Manager, is_paused
+from pysedna.controller import Context, Controller, Manager
 from pysedna.sedna.api.common import MODEL
 from pysedna.sedna.jobs.children.problems import ROLLOUT_HALTED, Problem, combine
 from pysedna.sedna.jobs.children.references import Version, read_model
@@ -45,7 +45,7 @@ def add_model_controller(manager: Manager, options: JobOptions | None) -> Contro
 
     def reconcile(obj: dict[str, Any], context: Context) -> None:
         seen = Object.from_dict(obj)
-        progress, mistake = _roll_out(seen, records, context)
+        progress, mistake = _roll_out(seen, records, context, is_paused=False)
         problem = combine([reporter.problem(seen, Input("spec.url", model=seen.name), context), mistake])
         if problem is None and progress is not None and progress.halt is not None:
             problem = Problem(ROLLOUT_HALTED, progress.halt_message)
@@ -55,7 +55,8 @@ def add_model_controller(manager: Manager, options: JobOptions | None) -> Contro
     def while_paused(obj: dict[str, Any], context: Context) -> None:
         """Issue no tickets, but keep following the sites, so that the progress stays true and a failure still halts."""
         seen = Object.from_dict(obj)
-        reporter.report(seen, None, context, partial(_status, seen, PAUSED, _roll_out(seen, records, context)[0]))
+        progress, _ = _roll_out(seen, records, context, is_paused=True)
+        reporter.report(seen, None, context, partial(_status, seen, PAUSED, progress))
 
     return manager.reconciler(
         MODEL,
@@ -68,7 +69,9 @@ def add_model_controller(manager: Manager, options: JobOptions | None) -> Contro
     )
 
 
-def _roll_out(seen: Object, records: RecordStore, context: Context) -> tuple[Progress | None, Problem | None]:
+def _roll_out(
+    seen: Object, records: RecordStore, context: Context, *, is_paused: bool
+) -> tuple[Progress | None, Problem | None]:
     """Store the next state of a Model's rollout. Return its progress, and what is wrong with the Model's annotations.
 
     The progress is None if no worker serves the Model.
@@ -88,7 +91,7 @@ def _roll_out(seen: Object, records: RecordStore, context: Context) -> tuple[Pro
         rollout,
         Version.of(model),
         sites,
-        limit=0 if isinstance(limit, Problem) or is_paused(seen) else limit,
+        limit=0 if isinstance(limit, Problem) or is_paused else limit,
         resume=None if isinstance(resume, Problem) else resume,
         now=time.time(),
     )
