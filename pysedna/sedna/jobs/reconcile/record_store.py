@@ -33,8 +33,9 @@ class RecordStore:
         return {record.name: record for record in context.lister(REVISION).by_index(_BY_OWNER, job.uid)}
 
     def of_model(self, model: Object, context: Context) -> Object | None:
-        """Return the record of a Model's rollout, or None if there is none."""
-        return context.lister(REVISION).get(ObjectKey(model.namespace, rollout_name(model)))
+        """Return the record of a Model's rollout, or None if the Model owns none."""
+        records = context.lister(REVISION).by_index(_BY_OWNER, model.uid)
+        return next((record for record in records if record.name == rollout_name(model)), None)
 
     def sites_of(self, model: ObjectKey) -> dict[str, Site]:
         """Return the sites that use a Model, by the names of their records."""
