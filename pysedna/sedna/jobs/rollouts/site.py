@@ -268,6 +268,8 @@ def _notice_template(site: Site, worker: Worker, rollout: Rollout | None) -> Sit
         each for each in known if each if models_hash(worker.with_version(each).spec_hash) == models_hash(worker.live)
     )
     version = next(same, None)
+    if worker.latest.version is None and site.good is not None and site.good.spec_hash == worker.live:
+        version = site.good.version  # while the Model is missing, no spec hash can be computed for a version
     settled = site.good if site.good is not None and worker.can_save else site.failure
     if settled is not None and settled.spec_hash == worker.live:
         return replace(site, version=version)

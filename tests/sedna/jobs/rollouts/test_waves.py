@@ -387,3 +387,15 @@ def test_a_record_gets_back_its_label_and_its_owner(fleet: Fleet, field: str) ->
     fleet.ship("v2")
     fleet.until(lambda: models(fleet) == ["v2"] * 3, 60)
     assert all(field in record["metadata"] for record in fleet.cluster.all(REVISION))
+
+
+def test_a_site_remembers_its_version_while_the_model_is_missing(fleet: Fleet) -> None:
+    fleet.cluster.delete(world.MODEL, "little")
+    for index in range(3):
+        fleet.edit_site(index, image="worker:2")
+    fleet.pass_time(5)
+    fleet.cluster.create(make.model("little", f"{STORE}crash"))
+    fleet.pass_time(40)
+    fleet.add_site(3)
+    fleet.pass_time(5)
+    assert models(fleet) == ["v1"] * 4
