@@ -76,6 +76,7 @@ class Kubelets:
         self._lister = manager.informers.informer(POD).lister
         self._pods: dict[ObjectKey, _Pod] = {}
         self._cached: set[tuple[str, str]] = set()
+        self._kept: dict[str, str] = {}  # the revision whose download each node keeps
         self._lock = threading.Lock()
         for name in nodes:
             self._nodes.create({"metadata": {"name": name}})
@@ -139,7 +140,7 @@ class Kubelets:
             known.timestamps = result.timestamps
             wakes.extend([result.wake] if result.wake else [])
             if is_download and url and exit_code(result.status) == 0:
-                self._cached.add((known.node, url))
+                self._cached.add((known.node, _option(container, "revision")))
             return result.status
 
         status = pod_status.summary(pod_status.advance_in_order(status, spec, advance), spec, now)
@@ -151,7 +152,10 @@ class Kubelets:
     ) -> tuple[float | None, int]:
         """Return the seconds for which a container runs, or None if it does not exit, and its exit code."""
         if is_download:
-            is_restored = "--restore" in container["args"] and (node, url) in self._cached
+            revision, keep = _option(container, "revision"), _option(container, "keep")
+            if (node, keep) in self._cached and revision != self._kept.get(node):
+                self._kept[node] = keep
+            is_restored = revision == self._kept.get(node)
             return _DOWNLOAD_SECONDS, Failure.REJECTED if url in self.expired and not is_restored else 0
         if _only_pulls(container):
             return 0, 0
@@ -165,6 +169,10 @@ class Kubelets:
     def _send_heartbeat(self, name: str) -> None:
         status = node_status(simulated_node(name), [], rfc3339(time.time()))
         self._nodes.patch(name, {"status": status}, subresource="status")
+
+
+def _option(container: Mapping[str, Any], name: str) -> str:
+    return next((arg.partition("=")[2] for arg in container["args"] if arg.startswith(f"--{name}=")), "")
 
 
 def _only_pulls(container: Mapping[str, Any]) -> bool:
