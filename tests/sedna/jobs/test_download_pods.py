@@ -223,7 +223,7 @@ def test_another_edit_during_a_stalled_rolling_update_does_not_stop_the_last_goo
 
 @pytest.mark.parametrize(
     ("rejected", "requests"),
-    [([], ["0"]), ([b'"memory":"0"'], ["128Mi"]), ([b'"memory":"0"', b"128Mi"], ["512Mi"]), ([b"Mi"], [])],
+    [([], ["0"]), ([b'"memory":"0"'], ["128Mi"]), ([b'"memory":"0"', b"128Mi"], ["512Mi"]), ([b"memory"], [])],
 )
 def test_a_download_pod_has_the_smallest_requests_that_the_server_accepts(
     monkeypatch: pytest.MonkeyPatch, rejected: list[bytes], requests: list[str]

@@ -51,6 +51,7 @@ HASHES = {
         "chat-deployment-cloud": "80caf3af4ba1a146-a237d82a2f8eb2b3",
         "chat-deployment-edge": "f8a600437ac2dd72-8383c5854d837da9",
     },
+    "rollout/fleet.yaml": {},  # a List
     "sedna_kinds.yaml": {
         "helmets-deployment-cloud": "1e71fb1ed5bd2fcc-8db3ec54c5799d30",
         "helmets-deployment-edge": "54fce7ff612f23d1-0f5499be5fa47feb",
