@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from informers.objects import unix_time
-from pysedna.sedna.jobs.children.problems import DOWNLOADING, ROLLOUT_HALTED, WAITING_FOR_WAVE
+from pysedna.sedna.jobs.children.problems import NORMAL
 from pysedna.sedna.jobs.reconcile.conditions import PAUSE
 from pysedna.sedna.status.rejections import shared_causes
 from pysedna.sedna.status.snapshot import ENDED, TERMINATING, Condition, Finding, Job, Node, Worker
@@ -39,8 +39,6 @@ _ADVICE = {
     "AwayFromDataset": "Correct the node in the job's template or in the Dataset, unless both nodes have the file.",
 }
 _PROBLEMS = ("Pending", "InputsChanged", "AwayFromDataset")  # the condition types that indicate a problem
-# The reasons with which a job keeps its old worker although nothing is wrong with the job itself.
-HELD = (DOWNLOADING, WAITING_FOR_WAVE, ROLLOUT_HALTED)
 _SPEC = ("InvalidSpec", "NoTrainingWorkers", "NameTooLong", "InvalidName", "PortClash")
 _WORKER_PROBLEMS = {
     "CrashLoopBackOff": ("keeps crashing", "Read the log of the last run to see why it ended."),
@@ -112,7 +110,7 @@ def _end_findings(job: Job, now: float) -> Iterator[Finding]:
 
 
 def _condition(job: Job, condition: Condition) -> Iterator[Finding]:
-    if condition.status != "True" or condition.reason in HELD:
+    if condition.status != "True" or condition.reason in NORMAL:
         return
     shared = shared_causes(condition.message, job, condition.since)
     if shared:

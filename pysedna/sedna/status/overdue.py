@@ -17,11 +17,11 @@ from msgspec.structs import replace
 from informers.objects import rfc3339, unix_time
 from pysedna.sedna.api import KINDS
 from pysedna.sedna.edge import stages
-from pysedna.sedna.jobs.children.problems import DOWNLOADING
+from pysedna.sedna.jobs.children.problems import DOWNLOADING, NORMAL
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.edge_controller import HOT_UPDATE_SECONDS
 from pysedna.sedna.jobs.learning.trigger import earliest_start, is_met, training_samples
-from pysedna.sedna.status.causes import HELD, SEE_EVENTS, job_finding, worker_finding, worker_name
+from pysedna.sedna.status.causes import SEE_EVENTS, job_finding, worker_finding, worker_name
 from pysedna.sedna.status.snapshot import (
     ENDED,
     Dataset,
@@ -96,7 +96,7 @@ def _waits(snapshot: Snapshot) -> Iterator[Wait]:
             yield from _for_downloads(job, nodes)
             if job.round is None:
                 yield from _for_workers(job, stopped)
-            elif not any(condition.reason in HELD for condition in job.conditions):  # a wave has no time limit
+            elif not any(condition.reason in NORMAL for condition in job.conditions):  # a wave has no time limit
                 dataset = datasets.get((job.namespace, next(iter(job.datasets), "")))
                 yield from _for_stage(job, job.round, dataset, stopped)
 

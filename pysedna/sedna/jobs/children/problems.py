@@ -41,9 +41,11 @@ AUTOSCALING_UNAVAILABLE = "AutoscalingUnavailable"
 INVALID_ANNOTATION = "InvalidAnnotation"
 WAITING_FOR_WAVE = "WaitingForWave"
 ROLLOUT_HALTED = "RolloutHalted"
+SKIPPED = "Skipped"
 ROLLED_BACK = "RolledBack"
 ROLLBACK_FAILED = "RollbackFailed"
-NORMAL = (DOWNLOADING, WAITING_FOR_WAVE)  # the reasons for a wait that needs nobody's attention
+# The reasons with which a job keeps its old worker although nothing is wrong with the job itself.
+NORMAL = (DOWNLOADING, WAITING_FOR_WAVE, ROLLOUT_HALTED, SKIPPED)
 
 
 @dataclass(frozen=True, slots=True)

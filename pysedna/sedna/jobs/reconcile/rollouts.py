@@ -23,6 +23,7 @@ from pysedna.sedna.jobs.children.problems import (
     ROLLBACK_FAILED,
     ROLLED_BACK,
     ROLLOUT_HALTED,
+    SKIPPED,
     WAITING_FOR_WAVE,
     Problem,
     combine,
@@ -289,8 +290,10 @@ class _SiteView:
         if goal is not None and rules.needs_ticket(site, goal, worker):
             rollout = f"the rollout of Model {site.model}"
             if self._rollout is not None and rules.is_stopped(site, worker, self._rollout):
-                verb = "skips this site" if site.name in self._rollout.skipped else "is halted"
-                return back or Problem(ROLLOUT_HALTED, f"{rollout} {verb}, so the old model is kept")
+                if site.name not in self._rollout.skipped:
+                    return back or Problem(ROLLOUT_HALTED, f"{rollout} is halted, so the old model is kept")
+                skipped = Problem(SKIPPED, f"{rollout} skips this site, so the old model is kept")
+                return skipped if back is None or site.state == "Serving" else back
             obstacle = obstacle or Problem(WAITING_FOR_WAVE, f"the old model is kept until {rollout} reaches this site")
         return combine([back, obstacle])
 

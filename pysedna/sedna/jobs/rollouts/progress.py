@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 from informers import ObjectKey
+from informers.support import redact_url
 from pysedna.sedna.jobs.rollouts.records import Halt, Rollout, Site
 from pysedna.sedna.jobs.rollouts.waves import RESUME, Resume, Sites, is_complete, is_updated, is_waiting
 
@@ -22,6 +23,8 @@ _NAMES = 3  # how many sites a message names
 class Progress:
     """How far the current version of a Model has come. Each site is in exactly one of the four groups.
 
+    :param skipped: the names of the sites that a user has skipped.
+    :param last_good_url: the redacted URL of the last good version before the current version, or "".
     :param updated: the sites that serve the version.
     :param replacing: the sites that have a ticket. They are being replaced, or are going back.
     :param waiting: the sites that serve an older version, and have yet to be replaced.
@@ -32,6 +35,8 @@ class Progress:
     phase: Phase
     attempt: str
     halt: Halt | None
+    skipped: Sequence[str]
+    last_good_url: str
     updated: Sequence[Site]
     replacing: Sequence[Site]
     waiting: Sequence[Site]
@@ -54,8 +59,8 @@ class Progress:
         return [site for site in self.waiting if site.obstacle]
 
     def command(self, skip: str | None = None) -> list[str]:
-        """Return the command that resumes the rollout, and that skips a site if `skip` is the name of that site."""
-        request = Resume(self.attempt, () if skip is None else (skip,))
+        """Return the command that resumes the rollout, without the skipped sites and without the site `skip`."""
+        request = Resume(self.attempt, (*self.skipped, *([] if skip is None else [skip])))
         model = ["model", self.model.name, "-n", self.model.namespace]
         return ["kubectl", "annotate", *model, "--overwrite", f"{RESUME}={request}"]
 
@@ -65,7 +70,8 @@ class Progress:
         if self.halt is None:
             return ""
         retry, skip = shlex.join(self.command()), shlex.join(self.command(self.halt.site))
-        advice = f"correct the Model, or retry with `{retry}`, or skip the site with `{skip}`"
+        known = f" (the last good URL is {self.last_good_url})" if self.last_good_url else ""
+        advice = f"correct the Model{known}, or retry with `{retry}`, or skip the site with `{skip}`"
         return f"the rollout has halted at {self.halt.site}: {self.halt.cause}; {advice}"
 
     @property
@@ -82,8 +88,11 @@ class Progress:
         for site in self.unprepared[:1]:
             parts.append(f"waiting for {_names(self.unprepared)}: {site.obstacle}")
             parts += [f"skip the site with `{shlex.join(self.command(site.name))}`"] if self.updated else []
-        if self.left_out:
-            parts.append(f"offline, paused, skipped or not ready: {_names(self.left_out)}")
+        if absent := [site for site in self.left_out if site.name not in self.skipped]:
+            parts.append(f"offline, paused or broken: {_names(absent)}")
+        if skipped := [site for site in self.left_out if site.name in self.skipped]:
+            include = shlex.join(replace(self, skipped=()).command())
+            parts.append(f"skipped: {_names(skipped)}; include these sites again with `{include}`")
         return "; ".join(parts)
 
 
@@ -98,7 +107,8 @@ def progress_of(model: ObjectKey, rollout: Rollout, sites: Sites) -> Progress:
         else:
             (waiting if is_waiting(site, rollout) else left_out).append(site)
     phase: Phase = "Halted" if rollout.halt is not None else "Complete" if is_complete(rollout, sites) else "Running"
-    return Progress(model, phase, rollout.attempt, rollout.halt, *groups)
+    last_good_url = "" if rollout.previous is None else redact_url(rollout.previous.url)
+    return Progress(model, phase, rollout.attempt, rollout.halt, rollout.skipped, last_good_url, *groups)
 
 
 def _names(sites: Sequence[Site]) -> str:

@@ -142,16 +142,18 @@ class Rollout(Base, frozen=True, kw_only=True):
     :param version: the version that the sites should get.
     :param previous: the last good version before `version`.
     :param attempt: changes with each new version, and each time a user resumes the rollout.
+    :param resumed: the attempt that a user has last resumed. The Model's annotation may still name that attempt.
     :param since: when the attempt began.
     :param is_proven: a site has passed its trial with `version`, so the first wave is over.
     :param was_complete: the rollout has been complete at some time.
     :param tickets: the tickets that have not been returned, by the name of the site's record.
-    :param skipped: the names of the sites that keep their model until the next version.
+    :param skipped: the names of the sites that keep their model until the next version or request.
     """
 
     version: Version
     attempt: str
     since: float
+    resumed: str = ""
     previous: Version | None = None
     is_proven: bool = False
     was_complete: bool = False

@@ -34,7 +34,10 @@ Sites = Mapping[str, Site]
 
 @dataclass(frozen=True, slots=True)
 class Resume:
-    """A user's request to go on. The request counts only once, because handling it changes `Rollout.attempt`."""
+    """A user's request to go on without the sites in `skip`, and with all other sites.
+
+    The request counts only once, because handling it changes `Rollout.attempt`.
+    """
 
     attempt: str
     skip: tuple[str, ...] = ()
@@ -60,8 +63,8 @@ def decide(
     elif rollout.version != version:
         rollout = _start(rollout, version, now)
     elif resume is not None and resume.attempt == rollout.attempt:
-        skipped = tuple(sorted({*rollout.skipped, *resume.skip}))
-        rollout = replace(rollout, attempt=_next_attempt(rollout, now), since=now, halt=None, skipped=skipped)
+        rollout = replace(rollout, attempt=_next_attempt(rollout, now), resumed=resume.attempt, since=now)
+        rollout = replace(rollout, halt=None, skipped=tuple(sorted(set(resume.skip))))
     rollout = replace(rollout, previous=rollout.previous or _most_served(sites, version))
     rollout = _take_back_tickets(_notice_failures(rollout, sites, now), sites)
     if any(is_updated(site, rollout) and site.state == "Serving" and site.trial is None for site in sites.values()):
@@ -120,9 +123,13 @@ def read_resume(annotations: Mapping[str, str], rollout: Rollout | None, sites: 
         expected = "the rollout's ID, optionally followed by ',skip=SERVICE' (pysedna status shows the command)"
         return Problem(INVALID_ANNOTATION, f"annotation {RESUME}: expected {expected}, got {text[:80]!r}")
     attempt, *skip = text.split(",skip=")
+    if rollout is not None and rollout.halt is not None and attempt not in (rollout.attempt, rollout.resumed):
+        return Problem(INVALID_ANNOTATION, f"annotation {RESUME}: expected the ID {rollout.attempt}, got {attempt!r}")
     if rollout is None or attempt != rollout.attempt:
         return None
-    known = {site.name for site in sites.values()} | ({rollout.halt.site} if rollout.halt else set())
+    known = {*rollout.skipped, *(site.name for site in sites.values())} | (
+        {rollout.halt.site} if rollout.halt else set()
+    )
     if unknown := [name for name in skip if name not in known]:
         message = f"expected the name of a service or job that uses the Model after 'skip=', got {unknown[0][:80]!r}"
         return Problem(INVALID_ANNOTATION, f"annotation {RESUME}: {message}")
@@ -149,8 +156,8 @@ def _most_served(sites: Sites, other_than: Version) -> Version | None:
 def _start(earlier: Rollout, version: Version, now: float) -> Rollout:
     """Return the rollout of a new version. The sites that an earlier rollout is still replacing keep their places."""
     previous = earlier.version if earlier.is_proven and earlier.halt is None else earlier.previous
-    attempt = _next_attempt(earlier, now)
-    return Rollout(version=version, attempt=attempt, since=now, previous=previous, tickets=earlier.tickets)
+    started = Rollout(version=version, attempt=_next_attempt(earlier, now), since=now, previous=previous)
+    return replace(started, resumed=earlier.resumed, tickets=earlier.tickets)
 
 
 def _next_attempt(rollout: Rollout | None, now: float) -> str:

@@ -72,7 +72,10 @@ def test_a_crashing_model_stops_one_site_for_a_while_and_halts(halted: Fleet) ->
     assert [halted.site(index)["active"] for index in range(3)] == [2, 2, 2]
     ready = halted.condition("Ready")
     assert (ready["status"], ready["reason"]) == ("False", "RolloutHalted")
-    assert all(text in ready["message"] for text in ("site-0", "CrashLoopBackOff", "kubectl annotate model little"))
+    assert all(
+        text in ready["message"]
+        for text in ("site-0", "CrashLoopBackOff", f"{STORE}v1", "kubectl annotate model little")
+    )
 
 
 def test_an_expired_url_stops_no_site_and_the_rollout_goes_on_when_the_url_works(fleet: Fleet) -> None:
@@ -131,6 +134,15 @@ def test_one_command_retries_or_skips(
     assert models(fleet) == ["v3"] * 3, "a site is skipped only in one rollout"
 
 
+def test_a_skipped_site_says_so_and_can_be_included_again(halted_at_second_site: Fleet) -> None:
+    fleet = halted_at_second_site
+    fleet.run_command("skip")
+    fleet.pass_time(60)
+    assert fleet.site(1)["reason"] == "Skipped"
+    fleet.run_command("resume")
+    fleet.until(lambda: fleet.rollout() == "3/3 Complete")
+
+
 def test_a_retry_counts_only_once(halted: Fleet) -> None:
     halted.run_command("resume")
     halted.until(lambda: len(halted.serving()) == 2)
@@ -146,6 +158,7 @@ def test_a_retry_counts_only_once(halted: Fleet) -> None:
     [
         (MAX_UNAVAILABLE, "0", "expected a number of sites from 1, or a percentage from 1% to 100%, got '0'"),
         (RESUME, "now", "expected the rollout's ID"),
+        (RESUME, "deadbeef", "got 'deadbeef'"),
         (RESUME, "{id},skip=site-9", "got 'site-9'"),
     ],
 )
