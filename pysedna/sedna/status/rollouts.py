@@ -82,7 +82,8 @@ def _problems(rollout: Rollout) -> Iterator[Finding]:
         return Finding(rollout.id, title, message, advice, command, rollout.since, remedies=remedies)
 
     if (halt := rollout.halt) is not None:
-        advice = "Correct the Model, or change it back to the previous version. Either edit starts a new rollout."
+        advice = f"Correct the Model, or change it back to {halt.last_good_url or 'the previous version'}"
+        advice += ". Either edit starts a new rollout. To see the site's events:"
         retry, skip = Remedy("To retry", halt.retry), Remedy(f"To go on without {halt.site}", rollout.skip)
         command = _describe(halt.sites[0]) if halt.sites else model
         yield problem("is halted", _halt_message(halt), advice, command, retry, skip)
@@ -112,7 +113,7 @@ def _halt_message(halt: Halt) -> str:
     back = [site for site in halt.sites if site.state == "Serving"]
     going = [site for site in halt.sites if site not in back and site.on_trial]
     down = [site for site in halt.sites if site not in back and not site.on_trial]
-    groups = ("Serving again", back), ("Going back", going), ("Not serving", down)
+    groups = ("Back on the old model", back), ("Going back", going), ("Not serving", down)
     return " ".join([message, *(f"{label}: {_names(sites)}." for label, sites in groups if sites)])
 
 

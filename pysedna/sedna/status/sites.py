@@ -75,7 +75,9 @@ def _rollout(model: Object, record: records.Rollout, sites: Sites) -> Rollout:
             or (site.name == stop.site and site.version == record.previous)
         )
         first = sorted(broken, key=lambda site: (site.name != stop.site, site.name))
-        halt = Halt(stop.site, stop.node, clean(stop.cause), convert(first), tuple(progress.command()))
+        halt = Halt(
+            stop.site, stop.node, clean(stop.cause), convert(first), tuple(progress.command()), progress.last_good_url
+        )
     blocker = stop.site if stop is not None else next((site.name for site in progress.stuck), None)
     return Rollout(
         namespace=model.namespace,

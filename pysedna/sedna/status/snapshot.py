@@ -169,6 +169,7 @@ class Halt(_Value, frozen=True):
     :param site: the name of the site that failed first.
     :param sites: all sites at which the new version has failed.
     :param retry: the command that resumes the rollout.
+    :param last_good_url: the URL to go back to, without its credentials and query, or "" if it is unknown.
     """
 
     site: str
@@ -176,6 +177,7 @@ class Halt(_Value, frozen=True):
     cause: str
     sites: tuple[Site, ...]
     retry: tuple[str, ...]
+    last_good_url: str = ""
 
 
 class Rollout(_Value, frozen=True):
