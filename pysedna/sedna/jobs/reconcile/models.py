@@ -16,7 +16,7 @@ from typing import Any
 from informers import NotFoundError, Object, ObjectKey
 from pysedna.controller import Context, Controller, Manager
 from pysedna.sedna.api.common import MODEL
-from pysedna.sedna.jobs.children.problems import ROLLOUT_HALTED, Problem, combine
+from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, ROLLOUT_HALTED, Problem, combine
 from pysedna.sedna.jobs.children.references import Version, read_model
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile import record_store
@@ -47,8 +47,7 @@ def add_model_controller(manager: Manager, options: JobOptions | None) -> Contro
         seen = Object.from_dict(obj)
         progress, mistake = _roll_out(seen, records, context, is_paused=False)
         problem = combine([reporter.problem(seen, Input("spec.url", model=seen.name), context), mistake])
-        if problem is None and progress is not None and progress.halt is not None:
-            problem = Problem(ROLLOUT_HALTED, progress.halt_message)
+        problem = problem or (None if progress is None else _problem_of(progress))
         ready = USABLE if problem is None else Readiness(False, problem.reason, problem.message)
         reporter.report(seen, problem, context, partial(_status, seen, ready, progress))
 
@@ -97,6 +96,15 @@ def _roll_out(
     )
     record_store.save(context, seen, rollout_name(seen), stored, annotations_of(rollout))
     return progress_of(seen.key, rollout, sites) if sites or rollout.halt else None, mistake
+
+
+def _problem_of(progress: Progress) -> Problem | None:
+    """Return why the Model's current version is of no use, if its rollout has shown that."""
+    if progress.halt is not None:
+        return Problem(ROLLOUT_HALTED, progress.halt_message)
+    if progress.waiting and progress.unprepared == progress.waiting and not (progress.updated or progress.replacing):
+        return Problem(DOWNLOAD_FAILED, f"no site can get the current version: {progress.unprepared[0].obstacle}")
+    return None
 
 
 def _read_again(record: ObjectKey, model: str, context: Context) -> dict[str, Site]:

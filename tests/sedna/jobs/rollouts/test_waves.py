@@ -82,6 +82,7 @@ def test_an_expired_url_stops_no_site_and_the_rollout_goes_on_when_the_url_works
     fleet.ship("expired")
     fleet.pass_time(700)
     assert (fleet.fewest, fleet.rollout()) == (3, "0/3 Running")
+    assert (fleet.condition("Ready")["status"], fleet.condition("Ready")["reason"]) == ("False", "DownloadFailed")
     assert "access is denied" in fleet.condition("RolledOut")["message"]
     fleet.gone.clear()
     fleet.until(lambda: fleet.rollout() == "3/3 Complete")
