@@ -101,7 +101,7 @@ class Scene:
             self.kubelets.expired.add(EXPIRED)
             self.fleet.ship(EXPIRED)
             self.wait_until_all_sites_report("whether the URL has expired")
-            self.expect_columns("True", "Usable", f"0/{len(self.all)}", "Running")
+            self.expect_columns("False", "DownloadFailed", f"0/{len(self.all)}", "Running")
             self.fleet.ship(GOOD)
             self.wait_until_no_site_reports_an_obstacle()
 
