@@ -14,6 +14,7 @@ from pysedna.sedna.jobs import incremental_learning, joint_inference, object_tra
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 
+PAUSED = "pysedna.io/paused"
 STORE = "https://store/"
 REVISION = ("apps/v1", "ControllerRevision")
 SETUPS = [each.setup for each in (joint_inference, object_tracking, incremental_learning)]
@@ -137,3 +138,13 @@ class Fleet:
 
 def waiting(reason: str) -> dict[str, Any]:
     return {"name": "worker", "state": {"waiting": {"reason": reason}}}
+
+
+def models(fleet: Fleet) -> list[str | None]:
+    return [fleet.serving().get(index) for index in range(len(fleet.cluster.all(world.JI)))]
+
+
+def crash(fleet: Fleet, index: int) -> None:
+    status = {"conditions": None, "containerStatuses": [waiting("CrashLoopBackOff")]}
+    pod = fleet.workers()[f"edge-{index}"]["metadata"]["name"]
+    fleet.cluster.patch(world.POD, pod, {"status": status}, subresource="status")
