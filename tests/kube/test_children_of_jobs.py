@@ -248,7 +248,7 @@ class Player:
             job, is_complete = self.job(), False
             with suppress(Cancelled):  # the controllers of Kubernetes write the status of a child at any time
                 setup = partial(add_job_controller, kind=self.kind, options=None, sink=None)
-                reconcile_once(setup, self.client, self.key)
+                reconcile_once(setup, self.client, self.key, name=self.kind.name.lower())
                 is_complete = True
             for pod in self.children():
                 if pod.deletion_timestamp is not None:
