@@ -304,8 +304,11 @@ def test_a_round_of_learning_converges(kind: str, format: str) -> None:
         job.report("Deploy", "Ready", input={"models": [new, old]}),
         job.delete,
         objects=[*REFERENCES[:2], make.dataset("samples", f"/data/d.{format}", format=format)],
-        skip=["*:8+*"],  # the Model gets no metrics from a job that is deleted before its deployment is noticed
-        sample="delete-child:2:Pod/ns/a-train-0 down:5 delete-child:8:Pod/ns/a-inference-0 rejected:8:2",
+        skip=[
+            "*:8+*",  # the Model gets no metrics from a job that is deleted before its deployment is noticed
+            "delete-child:8:*",  # no kubelet runs the download pod, so the old inference pod stays unless it is deleted
+        ],
+        sample="delete-child:2:Pod/ns/a-train-0 down:5 delete-child:6:Pod/ns/a-eval-0 rejected:8:3",
     )
 
 

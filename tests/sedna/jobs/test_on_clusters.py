@@ -247,6 +247,9 @@ def test_a_new_model_is_rolled_out_even_if_the_node_has_no_room_for_two(cluster:
         (new,) = story.pods(cloud).keys() - {old}
         rejected = {"status": {"phase": "Failed", "reason": "OutOfmemory"}}  # as a kubelet would
         cluster.client.resource(POD).patch(story.key(new), rejected, subresource="status")
+        (download,) = eventually(lambda: story.pods(f"{cloud}-download"), timeout=PATIENCE)
+        done = {"status": {"phase": "Succeeded"}}  # the download pod has the template's annotation too
+        cluster.client.resource(POD).patch(story.key(download), done, subresource="status")
         eventually(lambda: old not in story.pods(cloud), timeout=PATIENCE)
 
         services.patch(key, {"spec": {"cloudWorker": {"template": {"metadata": None}}}})

@@ -448,7 +448,7 @@ def test_a_learning_job_resumes_from_every_state(learning_scene: NewScene, kind:
     rounds = 1 if state == "Train/Waiting" else 2
 
     def is_idle() -> bool:
-        assert sum("inference" in name for name in scene.pods()) <= 1
+        assert sum("inference" in name and "download" not in name for name in scene.pods()) <= 1
         assert "Failed" not in scene.state()
         return bool(scene.rounds() == rounds)
 
