@@ -15,14 +15,18 @@ CLUSTER, MANAGER, START, GOOD, BAD = re.findall(r"```\n(.*?)```", PAGE, re.DOTAL
 
 # The statuses of the services that wait may follow the Model's status a moment later.
 SETTLE = """
-kubectl wait --for=jsonpath='{.status.reason}'=RolloutHalted featureextractionservice/site-{2..5} --timeout=120s
+until [ "$(kubectl get featureextractionservices | grep --count RolloutHalted)" = 4 ]; do sleep 0.2; done
 kubectl get featureextractionservices
 """
 
 
 def rows(output: str) -> set[str]:
-    """Return the table rows about the Model and the services, without the alignment and the column AGE."""
-    return {" ".join(line.split()[:-1]) for line in output.splitlines() if line.startswith(("features ", "site-"))}
+    """Return the table rows about the Model and the services, without the alignment and the column AGE.
+
+    Any site may be the first, so the numbers of the sites are left out too.
+    """
+    lines = re.sub(r"(?m)^site-\d", "site-", output).splitlines()
+    return {" ".join(line.split()[:-1]) for line in lines if line.startswith(("features ", "site-"))}
 
 
 @pytest.mark.slow
