@@ -74,19 +74,20 @@ class File(msgspec.Struct, frozen=True, omit_defaults=True):
         return self.digest in hash_content(content, hashes)
 
 
-class Listing(msgspec.Struct, frozen=True):
+class Listing(msgspec.Struct, frozen=True, omit_defaults=True):
     """The files behind a URL at one point in time.
 
     :param source: the `identity` of the source. Together with the revision, the identity determines the files.
     :param revision: the branch, tag or commit in an `hf` URL, which pointed to `commit` when the hub was asked.
     :param commit: only zeros if the source has no commits.
+    :param edition: the option `--edition` of the download that has made the listing.
     """
 
     source: str
     revision: str
     commit: Annotated[str, Meta(pattern=rf"^{COMMIT}\Z")]
     files: tuple[File, ...]
-    edition: str = ""  # see the option --edition of the program
+    edition: str = ""
 
     @classmethod
     def without_commit(cls, source: str, files: Iterable[File]) -> Listing:
