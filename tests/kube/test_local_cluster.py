@@ -73,7 +73,7 @@ def test_the_whole_demo_passes() -> None:
     done = subprocess.run([*PYSEDNA, "demo", REAL], stdout=subprocess.PIPE, text=True)
     assert done.returncode == 0, done.stdout
     assert "cluster: https://" in done.stdout
-    assert "All 9 steps passed" in done.stdout
+    assert "All 11 steps passed" in done.stdout
 
 
 @pytest.mark.kube
