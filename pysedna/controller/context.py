@@ -16,6 +16,7 @@ from informers.objects import Labels, as_key, from_object
 from informers.record import EventRecorder
 from informers.support import checked
 from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.ending import Ending
 from pysedna.controller.children.result import Child, Children
 from pysedna.controller.errors import ControllerError
 from pysedna.controller.loop.async_client import AsyncClient, on_thread
@@ -34,6 +35,7 @@ class Reconciling:
     """The additional state of a `Context` whose controller was added with `Manager.reconciler`."""
 
     children: ChildSet
+    ending: Ending
     save_status: Callable[[], None]
     update_status: Callable[[Callable[[Any], None]], bool]
     coroutines: list[tuple[str, Coroutine[Any, Any, Any]]] = field(default_factory=list)
@@ -266,7 +268,8 @@ class Context:
         :raises ValueError: the kind is not listed in ``owns``
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
-        return [_decode(child, kind) for child in self._require("children").children.current(kind_of(kind))]
+        reconciling = self._require("children")
+        return [_decode(child, kind) for child in reconciling.children.current(kind_of(kind), reconciling.ending)]
 
     @checked
     def apply_children(self, *stages: Iterable[Child], prune: bool = True, check: bool = True) -> Children:
@@ -300,12 +303,7 @@ class Context:
             unknown field. Also raised if this reconcile has already called this method with ``prune=True``
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
-        child_set = self._require("apply_children").children
-        children = child_set.apply(stages, prune=prune)
-        child_set.failures.are_handled = not check
-        if check:
-            child_set.escalate()
-        return children
+        return self._require("apply_children").children.apply(stages, prune=prune, check=check)
 
     @checked
     def apply_children_async(

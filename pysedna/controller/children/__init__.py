@@ -16,8 +16,9 @@ One reconcile goes through these steps. The module `child_set` runs the steps, a
 3. For each child, `owned` looks up the stored object, `tracking` determines who owns it, and `plan` chooses the next
    write. `writer` sends the write through `client`, and plans again until the child is up to date. If an immutable
    field changes, `replacement` decides whether the child may be replaced. `failures` collects the writes that fail.
-4. After the reconcile function has returned, `retention` selects the children that are no longer desired, and `pruner`
-   deletes them. If a desired child was rejected, `obstacles` determines whether an old child has to be deleted first.
+4. After the reconcile function has returned, `pruning` selects the children that are no longer desired, and `deleter`
+   deletes them. `retention` says which children must be kept. If a desired child was rejected, `obstacles` determines
+   whether an old child has to be deleted first.
 
 Children that an earlier operator created may be missing from our caches. The module `handed_over` finds these children,
 so that `Context.children` can return them.
@@ -26,7 +27,8 @@ Jobs, Secrets and StatefulSets add rules of their own to the steps of a reconcil
 request that changes the owner object is sent by the class `owner.OwnerHandle`.
 
 When the owner is deleted, the garbage collector deletes the children that have an owner reference. Our finalizer
-deletes the children that cannot have an owner reference, unless the user asked to orphan them, see `propagation`.
+deletes the children that cannot have an owner reference, unless the user asked to orphan them. The module `ending` has
+the table of all cases, `propagation` finds out what the user asked for, and `cleanup` sends the requests.
 
 Invariants:
 

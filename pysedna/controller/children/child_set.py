@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import enum
 import logging
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
 from itertools import chain
@@ -13,8 +14,11 @@ from informers.objects import from_object
 from informers.support import expect
 from leaderelection import NotLeading
 from pysedna.controller.children import plan, retention, tracking
+from pysedna.controller.children.cleanup import Cleanup
 from pysedna.controller.children.client import ChildClient
+from pysedna.controller.children.deleter import NOTHING_DELETED, Deleter
 from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
+from pysedna.controller.children.ending import Ending, is_orphaned
 from pysedna.controller.children.failures import WriteFailures
 from pysedna.controller.children.handed_over import find_handed_over
 from pysedna.controller.children.kinds import SPECIAL_KINDS, rules_for
@@ -23,8 +27,7 @@ from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, waves
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.pause import is_paused
-from pysedna.controller.children.propagation import Policy
-from pysedna.controller.children.pruner import Pruner
+from pysedna.controller.children.pruning import plan_pruning
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
 from pysedna.controller.children.retention import Retention, Stored
@@ -43,6 +46,21 @@ _DISCOVERY_SECONDS = 0.5  # how long to wait for the server to serve a kind whos
 _RELEASE_SECONDS = 5.0  # time allowed for removing an owner reference, even if the reconcile has passed its deadline
 
 
+class Progress(enum.Enum):
+    """How far one reconcile has got with the desired children. Nothing is pruned before the state DECLARED.
+
+    A call of `ChildSet.apply` may raise halfway, and the reconcile function may catch the error. We then know only some
+    of the desired children, so pruning could delete a child that is needed. No later call makes up for that.
+    """
+
+    OPEN = "more calls may follow"
+    INTERRUPTED = "a call has raised, and more calls may follow"
+    FAILED = "a call has raised, and no more calls may follow"
+    DECLARED = "all desired children are known"
+    APPLIED = "all desired children are up to date"
+    CONVERGED = "all desired children are up to date, and the other children have been pruned"
+
+
 class ChildSet:
     """Implements `Context.children` and `Context.apply_children`. `outcomes` has an entry for each desired child."""
 
@@ -51,12 +69,12 @@ class ChildSet:
         self._client = ChildClient(owner, memory)
         self._writer = ChildWriter(self._client)
         self.failures = WriteFailures(owner, memory.retries)
-        self.pruner = Pruner(self._client, self.failures)
         self.outcomes: dict[ChildId, Outcome] = {}
-        self.is_complete = False
-        """Whether the reconcile function has declared all desired children."""
-        self.has_handled_all = False
-        """Whether this reconcile has brought every desired child up to date, and has then pruned the other children."""
+        self.left: list[ChildId] | None = None
+        """For the status: the children that are no longer desired but are kept. None until `prune` has found them."""
+        self._progress = Progress.OPEN
+        self._blocker: ChildId | None = None  # an unready child that a later stage waits for
+        self._check = True  # the argument of the last call of `apply`, which applies to pruning too
         self._engine, self._attempt = owner.engine, owner.attempt
         self._declared: dict[ChildId, Desired] = {}
         # The children that we have returned to the reconcile function, by uid and resourceVersion.
@@ -66,8 +84,16 @@ class ChildSet:
         self._unserved: list[ChildId] = []  # the children whose CRD exists, but is not established yet
         self._listed: dict[tuple[str, str], set[str]] = {}  # the uids that `current` has returned, by group and kind
         self._failed_writes: list[FailedWrite] = []
-        self._earlier_failures = 0  # how many of `_failed_writes` are from earlier calls of `apply`
-        self._has_final_call = self._has_failed = self._has_waiting_stage = self._has_applied_all = False
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether the reconcile function has declared all desired children."""
+        return self._progress in (Progress.DECLARED, Progress.APPLIED, Progress.CONVERGED)
+
+    @property
+    def cleanup(self) -> Cleanup:
+        """The requests for an owner that ends. Their failures are added to `failures`."""
+        return Cleanup(self._client, self.failures)
 
     def before_function(self) -> None:
         """Record the children's generations before the reconcile function runs, see `KindRules.needs_current_view`."""
@@ -76,12 +102,12 @@ class ChildSet:
                 stored = self._engine.kinds.stored(self.owner.latest, kind)
                 self._writer.seen |= {(child.obj.uid, child.obj.generation) for child in stored}
 
-    def current(self, kind: tuple[str, str]) -> list[Object]:
-        """See `Context.children`."""
+    def current(self, kind: tuple[str, str], ending: Ending) -> list[Object]:
+        """See `Context.children`. If the owner is being deleted, `ending` determines which children are orphaned."""
         self._attempt.reader.note_read(kind)
         cached = self._engine.kinds.stored(self.owner.latest, kind)
         found = {child.id: child for child in (*cached, *find_handed_over(self._client, kind))}
-        stored = [child for child in found.values() if not self.pruner.is_orphaned(child)]
+        stored = [child for child in found.values() if not is_orphaned(ending, self.owner.latest, child)]
         children = [child.obj for child in stored if tracking.relation(child.obj, self.owner.latest) in tracking.LISTED]
         self._hand_out(children)
         self._listed.setdefault((kind[0].rpartition("/")[0], kind[1]), set()).update(child.uid for child in children)
@@ -89,33 +115,34 @@ class ChildSet:
 
     def paused(self) -> list[ChildId]:
         """Return the paused children, whether desired or not. Call this after the reconcile function has returned."""
-        paused = [child for child in self._stored_afterwards if is_paused(child.obj)]
+        paused = [child for child in self._stored_afterwards.values() if is_paused(child.obj)]
         return sorted(
             child.id for child in paused if tracking.relation(child.obj, self.owner.latest) in tracking.LISTED
         )
 
-    def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool) -> Children:
-        """See `Context.apply_children`. A write that fails does not raise, but is listed in the result."""
-        # This call may raise halfway, and the reconcile function may catch the error. We would know only some of the
-        # desired children, so pruning could delete a child that is needed. `_has_failed` prevents pruning. Set it now,
-        # and give it back its previous value once all children have been handled.
-        failed_before, self._has_failed = self._has_failed, True
-        if self._has_final_call:
+    def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool, check: bool) -> Children:
+        """See `Context.apply_children`."""
+        before, earlier_failures = self._progress, len(self._failed_writes)
+        if before not in (Progress.OPEN, Progress.INTERRUPTED):
+            self._progress = Progress.FAILED
             raise ValueError(
                 "apply_children was called again after a call with prune=True. Pass the lists to one call as "
                 "stages, or add prune=False to all calls but the last"
             )
-        self._has_final_call = prune
-        self._earlier_failures = len(self._failed_writes)
-        given = self._serialize(stages)
-        outcomes = self._apply_all(given)
-        self._has_failed, self.is_complete = failed_before, prune and not failed_before
-        if self.is_complete and not any(each.error or each.waiting for each in self.outcomes.values()):
-            self._has_applied_all = self._client.memory.has_applied_all = True
+        self._progress = Progress.FAILED if prune else Progress.INTERRUPTED  # stays if the next line raises
+        outcomes = self._apply_all(self._serialize(stages))
+        if before is Progress.OPEN:
+            self._progress = Progress.DECLARED if prune else Progress.OPEN
+        if self._progress is Progress.DECLARED and not any(out.error or out.waiting for out in self.outcomes.values()):
+            self._progress, self._client.memory.has_applied_all = Progress.APPLIED, True
+        self._check = check
         for rules, of_kind in self._record_keepers():
             rules.after_apply(of_kind, is_complete=self.is_complete)
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
-        return Children(outcomes, [*self._failed_writes, *self._failed_deletions()], dry_run=self._attempt.dry_run)
+        result = Children(outcomes, [*self._failed_writes, *self._failed_deletions()], dry_run=self._attempt.dry_run)
+        if check:
+            self.failures.escalate(self._failed_writes[earlier_failures:])
+        return result
 
     def needs_another_reconcile(self) -> bool:
         """Return whether another reconcile must be queued, see `ChildWriter.needs_another_reconcile`.
@@ -124,36 +151,45 @@ class ChildSet:
         """
         return self._writer.needs_another_reconcile()
 
-    def escalate(self) -> None:
-        """Raise the error of the first write that failed in the last call of `apply`, if any. See `failures`."""
-        self.failures.escalate(self._failed_writes[self._earlier_failures :])
-
     def has_failed_with(self, error: BaseException) -> bool:
         """Return whether `error` is the reason why a desired child could not be written."""
         return any(error is outcome.error for outcome in self.outcomes.values())
 
-    def prune(self) -> None:
+    def prune(self, ending: Ending) -> ChildId | None:
         """Delete the children that are no longer desired. Call this after the reconcile function has returned.
 
         Nothing is deleted unless the function has declared all desired children.
+
+        :param ending: determines which children are orphaned, if the owner is being deleted
+        :return: a child that has to be gone before the remaining children are deleted, or None
         """
-        if self.is_complete and not self._has_failed:
-            failed = self.pruner.prune(
-                self._stored_afterwards, self.outcomes, self._listed, only_obstacles=self._has_waiting_stage
-            )
-            self.has_handled_all = self._has_applied_all
-            if not self.failures.are_handled:
-                self.failures.escalate(failed)
-            if not self._has_waiting_stage:
-                for rules, of_kind in self._record_keepers():
-                    rules.after_prune(of_kind)
+        if self._progress not in (Progress.DECLARED, Progress.APPLIED):
+            return None
+        owner, stored, is_blocked = self.owner.latest, self._stored_afterwards, self._blocker is not None
+        # Drop the retry backoffs of children that are gone. Keep the backoff that is stored under the owner's own id,
+        # which delays the next attempt after `Context.update_status` has failed.
+        self._client.memory.retain({ChildId.of(owner.obj), *self.outcomes, *stored})
+        pruning = plan_pruning(owner, stored, self.outcomes, self._listed, ending, only_obstacles=is_blocked)
+        self.left, deleted = sorted([child.id for child in pruning.left]), NOTHING_DELETED
+        if pruning.left or pruning.delete:
+            deleter, children = Deleter(self._client, self.failures), [*stored.values()]
+            deleter.update_references(pruning.left, children)
+            deleted = deleter.delete(pruning.delete, children, "it is no longer desired")
+        if self._progress is Progress.APPLIED:
+            self._progress = Progress.CONVERGED
+        if self._check:
+            self.failures.escalate(deleted.failed)
+        if not is_blocked:
+            for rules, of_kind in self._record_keepers():
+                rules.after_prune(of_kind)
+        return deleted.waits_for
 
     def release_kept(self) -> bool:
         """Remove the owner reference from each child that must outlive the owner. Return whether that succeeded.
 
-        Applying and pruning remove these references too, so this method is needed only if `has_handled_all` is false
-        after a reconcile. A user who wants to rescue a child from an owner whose reconciles fail annotates the child,
-        and then deletes the owner. If the child still had its reference, the garbage collector would delete the child.
+        Applying and pruning remove these references too, so this method has work only after a reconcile that did not
+        get that far. A user who wants to rescue a child from an owner whose reconciles fail annotates the child, and
+        then deletes the owner. If the child still had its reference, the garbage collector would delete the child.
 
         A failed request is only logged, so that it neither stops the other requests nor hides the reconcile's error.
         If we cannot read a namespace, we skip that namespace and release the children in the other namespaces.
@@ -163,6 +199,8 @@ class ChildSet:
             declared = self._declared.get(child.id)
             return (child.retention if declared is None else plan.retention_of(declared, child.obj)) is Retention.KEEP
 
+        if self._progress is Progress.CONVERGED:
+            return True
         owner, has_released_all = self.owner.latest, True
         stored = self._engine.kinds.stored(owner, may_miss=True)
         ours = [child for child in stored if retention.is_deletable(child.obj, owner)]
@@ -181,21 +219,18 @@ class ChildSet:
         for rules, _ in self._record_keepers():
             rules.after_prune(())
 
-    def after_deletion(self, seen: Policy | None) -> None:
-        """Call `KindRules.after_deletion` for each kind that keeps state in an annotation of the owner.
-
-        :param seen: the deletion policy that the watch events of the owner have shown, if any
-        """
+    def after_deletion(self, is_cascade: Callable[[], bool]) -> None:
+        """Call `KindRules.after_deletion` for each kind that keeps state in an annotation of the owner."""
         for rules, _ in self._record_keepers():
-            rules.after_deletion(lambda: self.pruner.is_cascade(seen))
+            rules.after_deletion(is_cascade)
 
     @cached_property
-    def _stored_afterwards(self) -> list[Stored]:
+    def _stored_afterwards(self) -> dict[ChildId, Stored]:
         """The children in the cache, read once after the reconcile function has returned.
 
-        This list need not be refreshed, because a later change to a child triggers another reconcile.
+        The result need not be refreshed, because a later change to a child triggers another reconcile.
         """
-        return self._engine.kinds.stored(self.owner.latest)
+        return {child.id: child for child in self._engine.kinds.stored(self.owner.latest)}
 
     def _record_keepers(self) -> Iterator[tuple[KindRules, list[Outcome]]]:
         """For each kind that keeps state in an annotation of the owner, yield its `KindRules` and its outcomes.
@@ -315,8 +350,7 @@ class ChildSet:
             if self._attempt.dry_run:
                 continue  # nothing is stored, so nothing would ever become ready
             if stage is not stages[-1] and (unready := first_unready([self.outcomes[child.id] for child in stage])):
-                blocked = f"its stage waits for {unready[0]}"
-        self._has_waiting_stage |= bool(blocked)
+                self._blocker, blocked = unready[0], f"its stage waits for {unready[0]}"
         return [self.outcomes[child.id] for child in chain(*stages)]
 
     def _apply_stage(self, stage: Sequence[Desired]) -> None:

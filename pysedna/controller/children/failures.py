@@ -32,8 +32,6 @@ class WriteFailures:
     """The failed writes of one reconcile."""
 
     def __init__(self, owner: OwnerHandle, retries: Retries) -> None:
-        self.are_handled = False
-        """Whether the last call of `Context.apply_children` had ``check=False``, so the caller handles failures."""
         self._owner, self._retries = owner, retries
         self._pending: dict[Request, _Pending] = {}
         self._escalated: list[Request] = []

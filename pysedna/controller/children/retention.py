@@ -11,7 +11,7 @@ from informers import Event, Object
 from pysedna.controller.children import tracking
 from pysedna.controller.children.desired import Desired, addresses, references
 from pysedna.controller.children.obstacles import is_obstacle
-from pysedna.controller.children.order import CRD, Wave, defined_kind, is_custom_group, wave_of, waves
+from pysedna.controller.children.order import CRD, Wave, is_custom_group, wave_of, waves
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.tracking import ChildId, Owner, Relation
@@ -179,30 +179,6 @@ def deletable_now(
         return not (only_obstacles or is_needed) or any(is_obstacle(child.obj, error) for error in errors)
 
     return [*filter(can_go, obsolete)]
-
-
-def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool = False) -> list[Stored]:
-    """Return the children that our finalizer must delete before `owner` is gone.
-
-    The result includes the children outside the owner's namespace. If there is such a child, or if any child is a CRD,
-    the result also includes the workloads and custom objects, so that they are deleted in the right order. The garbage
-    collector deletes all other children.
-
-    :param has_opted_out: whether the reconciler's `manages` function returned False for the owner before we saw its
-        deletion. If so, a child outside the owner's namespace is deleted only if pruning would delete it too
-    """
-    ours = [child for child in children if is_deletable(child.obj, owner)]
-    occupied = {child.obj.namespace for child in ours if child.retention is Retention.KEEP}
-    to_delete = [each for each in ours if each.retention is not Retention.KEEP and not _is_namespace(each.id, occupied)]
-    referenced = [child for child in to_delete if owner.is_referenced_by(child.obj)]
-    far = [child for child in to_delete if not owner.can_be_referenced(child.obj.namespace)]
-    if has_opted_out:
-        pruned = {child.id for child in prunable(owner, children, ())[0]}
-        far = [child for child in far if child.id in pruned]
-    if not far and not any(child.id[:2] == CRD for child in ours):
-        return []
-    defined = {defined_kind(child.obj) for child in ours if child.id[:2] == CRD}
-    return [*far, *(child for child in referenced if wave_of(child.id) >= Wave.WORKLOADS or child.id[:2] in defined)]
 
 
 def deletion_order(children: Iterable[Stored], defined: Collection[tuple[str, str]]) -> list[list[Stored]]:

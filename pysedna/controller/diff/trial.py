@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from informers import Json, Object
 from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.ending import Ending
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.result import first_unready
 from pysedna.controller.children.tracking import ChildId
@@ -67,7 +68,7 @@ class Trial:
         self.children.append(children)
         if not handler.spec.is_managed(children.owner.obj):
             self.has_opted_out = True
-            children.pruner.finalize()
+            children.cleanup.delete_children(Ending(has_opted_out=True))
             if handler.spec.finalize is not None:
                 raise ControllerError("it has opted out, and a dry run does not call finalize")
             return

@@ -21,6 +21,17 @@ was managed before and has now *opted out*. Such an object is finalized as if it
 
 An object with the annotation pysedna.io/paused skips all these steps. The module `paused` only reports the pause.
 
+The classes that hold state differ in how long they live:
+
+=======================================================  ========================================================
+class                                                    lives as long as
+=======================================================  ========================================================
+`Shared`, and its part `children.engine.Engine`          the reconciler
+`Record`, and its part `children.memory.Memory`          one object, or until the operator restarts
+`Attempt`, `OwnerHandle`, `ChildSet`, `StatusSession`    one reconcile
+`Reconciling`, `Subject`                                 one call of the user's function
+=======================================================  ========================================================
+
 Invariants:
 
 - The work queue gives a key to one worker at a time. So only one thread at a time uses the in-memory state that we keep

@@ -7,18 +7,20 @@ import logging
 
 from informers.support import expect
 from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.ending import Ending
+from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.context import ReconcileContext, Reconciling
 from pysedna.controller.loop.result import Result
 from pysedna.controller.reconciler.spec import Function
 from pysedna.controller.reconciler.status_session import StatusSession
 
 
-def call_function(function: Function, children: ChildSet, session: StatusSession) -> Result | None:
+def call_function(function: Function, children: ChildSet, session: StatusSession, ending: Ending) -> Result | None:
     """Call `function`, and wait for it if it is async. Check its result, and warn about changes outside the status."""
     owner, attempt = children.owner, children.owner.attempt
     subject = session.copy_for_function()
     children.before_function()
-    reconciling = Reconciling(children, session.save, session.update)
+    reconciling = Reconciling(children, ending, session.save, session.update)
     result: object = function(subject.model, ReconcileContext(attempt, reconciling))
     if inspect.isawaitable(result):
         result = attempt.run_coroutine(result, attempt)
@@ -31,23 +33,24 @@ def call_function(function: Function, children: ChildSet, session: StatusSession
     return result if isinstance(result, Result) else None
 
 
-class PruneAfterwards:
-    """A context manager around the call of the user's function. On exit, it prunes children that are no longer desired.
+def call_and_prune(
+    function: Function, children: ChildSet, session: StatusSession, ending: Ending
+) -> tuple[Result | None, ChildId | None]:
+    """Call `function`, and then prune the children that are no longer desired.
 
     If the function raises, we normally do not prune, because it may not have declared all its children yet. The
     exception is an error from writing a child: the desired children are known by then, so we prune. Pruning may even
     fix that error, because an obsolete child may use a port or a quota that the new child needs.
+
+    :return: the function's result, and the result of `ChildSet.prune`
     """
-
-    def __init__(self, children: ChildSet) -> None:
-        self._children = children
-
-    def __enter__(self) -> None:
-        pass
-
-    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        if error is None or self._children.has_failed_with(error):
-            self._children.prune()
+    try:
+        result = call_function(function, children, session, ending)
+    except Exception as error:
+        if children.has_failed_with(error):
+            children.prune(ending)
+        raise
+    return result, children.prune(ending)
 
 
 def with_delays(result: Result | None, children: ChildSet) -> Result | None:

@@ -21,13 +21,19 @@ from pysedna.controller.reconciler.subject import UndecodableObject
 
 
 class ReportFailure:
-    """A context manager that reports an exception from its block, and then lets it propagate to the controller."""
+    """A context manager that reports an exception from its block, and then lets it propagate to the controller.
 
-    def __init__(self, owner: OwnerHandle, children: ChildSet, session: StatusSession) -> None:
+    :param lets_go: whether the block removes our finalizer from an object that has opted out
+    """
+
+    def __init__(
+        self, owner: OwnerHandle, children: ChildSet, session: StatusSession, *, lets_go: bool = False
+    ) -> None:
         self._attempt, self._children, self._session, self._record = owner.attempt, children, session, session.record
+        self._lets_go = lets_go
 
     def __enter__(self) -> None:
-        self._record.pause = None
+        pass
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         if isinstance(error, Exception):
@@ -44,9 +50,9 @@ class ReportFailure:
         is_abandoned = stale or results.decide(error).ending is results.Ending.ABANDONED
         # In two cases, we save the function's status changes, but record no event and do not set Ready=False:
         # - The reconcile ended with a harmless conflict or was cancelled. Nothing is wrong with the object.
-        # - We were finalizing the object, had pruned all its children, and then hit a temporary error. Our finalizer
-        #   may already be gone. Without it we would not reconcile the object again, and Ready=False would stay forever.
-        if is_abandoned or (self._children.pruner.has_pruned_all and is_temporary(error)):
+        # - We hit a temporary error while we let go of an object that has opted out. Our finalizer may already be gone.
+        #   Without the finalizer we would not reconcile the object again, and Ready=False would stay forever.
+        if is_abandoned or (self._lets_go and is_temporary(error)):
             self._try(self._session.write_without_report)
             return
         self._attempt.seen_secrets.add((obj.api_version, obj.kind), obj)

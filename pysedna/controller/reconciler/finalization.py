@@ -2,42 +2,62 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
+
+from informers import Object
 from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.ending import Ending, expects_late_children
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.readiness import Readiness
 from pysedna.controller.children.result import first_unready
+from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.result import Result
 from pysedna.controller.reconciler import status
-from pysedna.controller.reconciler.call import PruneAfterwards, call_function, with_delays
+from pysedna.controller.reconciler.call import call_and_prune, with_delays
 from pysedna.controller.reconciler.failure_report import ReportFailure
 from pysedna.controller.reconciler.status import Verdict
 from pysedna.controller.reconciler.status_session import StatusSession
 
 
 class Finalization:
-    """One call of the user's `finalize` function, and the cleanup that follows it."""
+    """One call of the user's `finalize` function, and the cleanup that follows it.
+
+    The module `children.ending` has the table of the children that the cleanup deletes.
+    """
 
     def __init__(self, owner: OwnerHandle, children: ChildSet, session: StatusSession) -> None:
         self._owner, self._children, self._session = owner, children, session
-        self._spec, self._pruner = session.shared.spec, children.pruner
+        self._spec, self._cleanup = session.shared.spec, children.cleanup
 
-    def run(self, seen: Policy | None) -> Result | None:
+    def run(self, seen: Policy | None, await_late_children: Callable[[Object, Ending], None]) -> Result | None:
         """Clean up after the object, and remove our finalizer if nothing is left to wait for.
 
         :param seen: the deletion policy that the object's watch events have shown, or None if it is unknown
+        :param await_late_children: called with the object if children that appear after the cleanup must be deleted
         """
-        children, session, result = self._children, self._session, None
+        owner, children, session = self._owner, self._children, self._session
         session.store_unsaved()
-        with ReportFailure(self._owner, children, session):
-            self._pruner.find_policy(seen)
+        with ReportFailure(owner, children, session):
+            ending, result, awaited = self._cleanup.find_ending(seen), None, None
             if self._spec.finalize is not None:
-                with PruneAfterwards(children):
-                    result = call_function(self._spec.finalize, children, session)
-            if (waiting := self._wait_for_function(result) or self._delete_children(seen)) is not None:
-                session.write(waiting)
-                return with_delays(result, children)
+                result, awaited = call_and_prune(self._spec.finalize, children, session, ending)
+            if (verdict := self._wait_for_function(result)) is not None:
+                return self._wait(verdict, result)
+            self._check_still_ending()
+            applied = [*children.outcomes.values()]
+            if ending.policy is None:  # `finalize` may have created the first child for which the policy matters
+                ending = self._cleanup.find_ending(seen, applied)
+            if awaited := self._cleanup.delete_children(ending, applied) or awaited:
+                return self._wait(self._wait_for_child(awaited), result)
+            if owner.latest.is_deleted:
+                children.after_deletion(partial(self._cleanup.is_cascade, ending, seen))
+        # This comes before the release, because a request to remove our finalizer may succeed although it times out.
+        if expects_late_children(ending, owner.latest, has_unanswered_creation=bool(session.record.unanswered)):
+            await_late_children(owner.obj, ending)
+        with ReportFailure(owner, children, session, lets_go=not owner.latest.is_deleted):
             return self._release()
 
     def _wait_for_function(self, result: Result | None) -> Verdict | None:
@@ -49,30 +69,27 @@ class Finalization:
             return status.not_ready(*unready)  # some children cannot be applied until this child is ready
         return None
 
-    def _delete_children(self, seen: Policy | None) -> Verdict | None:
-        """Delete the children that cannot be left to the garbage collector.
-
-        If we have to wait for a child, return the reason and message for the Ready condition. Otherwise return None.
-        """
-        self._owner.check_not_deleted_meanwhile()
-        # If the object is not being deleted, we are cleaning up because the user's function `manages` returned False
-        # for it. Someone may have edited the object meanwhile, so that `manages` returns True. Check the object on the
-        # server before we delete its children.
-        live = None if self._owner.latest.is_deleted else self._owner.read_live()
-        if live is not None and self._spec.is_managed(live):
-            raise Cancelled("the object has opted in again")
-        outcomes = [*self._children.outcomes.values()]
-        self._pruner.find_policy(seen, outcomes)  # repeats the call in `run`, since `finalize` may have created a child
-        self._pruner.finalize(outcomes)
-        if (child := self._pruner.waits_for) is None:
-            if self._owner.latest.is_deleted:
-                self._children.after_deletion(seen)
-            return None
+    def _wait_for_child(self, child: ChildId) -> Verdict:
+        """Return the Ready reason and message for an object whose cleanup waits for `child`."""
         if child in self._children.paused():
             return status.not_ready(child, Readiness("InProgress", "it is paused, so the deletion waits"))
         return status.not_ready(
             child, Readiness("InProgress", "it has to be gone before the other children are deleted")
         )
+
+    def _wait(self, verdict: Verdict, result: Result | None) -> Result | None:
+        """Keep our finalizer, and say why in the Ready condition."""
+        self._session.write(verdict)
+        return with_delays(result, self._children)
+
+    def _check_still_ending(self) -> None:
+        """Raise Cancelled if an object that had opted out has been deleted since, or has opted in again."""
+        self._owner.check_not_deleted_meanwhile()
+        # Someone may have edited the object while `finalize` ran. So check the object on the server before we delete
+        # its children.
+        live = None if self._owner.latest.is_deleted else self._owner.read_live()
+        if live is not None and self._spec.is_managed(live):
+            raise Cancelled("the object has opted in again")
 
     def _release(self) -> Result | None:
         """Write the final status, and remove our finalizer."""

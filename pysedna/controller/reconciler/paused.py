@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.ending import NOT_ENDING
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.propagation import Policy
 from pysedna.controller.loop.result import Result
@@ -24,9 +25,9 @@ def report_pause(owner: OwnerHandle, children: ChildSet, session: StatusSession,
         verdict = status.DELETION_ON_HOLD
         # Whether the deletion orphans the children is known only from watch events, which we keep in memory. The
         # operator may restart during the pause, so save this deletion policy on the object now.
-        children.pruner.find_policy(seen)
+        children.cleanup.find_ending(seen)
     elif (function := session.shared.spec.while_paused) is not None:
-        result = call_function(function, children, session)
+        result = call_function(function, children, session, NOT_ENDING)
     if verdict != session.record.pause:
         severity: Literal["Normal", "Warning"] = "Normal" if verdict == status.ON_HOLD else "Warning"
         owner.attempt.recorder.event(owner.obj, severity, *verdict)

@@ -15,6 +15,7 @@ from cachetools import TTLCache
 
 from informers import FieldSelector, InvalidNameError, Json, Object, ObjectKey, ScopeError
 from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.ending import Ending
 from pysedna.controller.children.engine import Engine
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.owner import OwnerHandle
@@ -92,11 +93,8 @@ class ObjectReconciler:
         self.watches = [replace(own, predicates=[events.should_reconcile], observers=[events.observe]), *kinds.watches]
         self._queue, self._clock = queue, clock
         self._lock = threading.Lock()
-        # The reconciled objects that we have recently finalized. A child of such an object can appear after the
-        # cleanup, because the server may carry out a create request that has timed out on our side. We have to delete
-        # that child ourselves if the garbage collector will not. That is so if the child has no owner reference, or if
-        # its owner was not deleted but was finalized because `manages` returned False.
-        self._awaiting: TTLCache[ObjectKey, Object] = TTLCache(math.inf, _LATE_SECONDS, clock.now)
+        # The objects that we have recently finalized and that may get late children, see `expects_late_children`.
+        self._awaiting: TTLCache[ObjectKey, tuple[Object, Ending]] = TTLCache(math.inf, _LATE_SECONDS, clock.now)
 
     def count_paused(self, is_ours: KeyFilter) -> int:
         """Return how many of this replica's objects are paused. Thread-safe."""
@@ -143,19 +141,16 @@ class ObjectReconciler:
                 return None  # the object waits for the finalizers of other clients; we only release its kept children
             if is_paused(obj):
                 return report_pause(owner, children, session, self._events.deletions.get(obj.uid))
+            record.pause = None  # the next pause is reported in a new event
             if is_finalizing:
-                return Finalization(owner, children, session).run(self._events.deletions.get(obj.uid))
+                seen = self._events.deletions.get(obj.uid)
+                return Finalization(owner, children, session).run(seen, self._await_late_children)
             return Reconciliation(owner, children, session).run()
         finally:
-            if not (children.has_handled_all or children.release_kept()):
+            if not children.release_kept():
                 self._queue.add_after(key, _RELEASE_RETRY_SECONDS)
             if children.needs_another_reconcile():
                 self._queue.add(key)
-            # Remember a finalized object, so that `_delete_late_children` can delete children that appear afterwards.
-            # Do this even after an exception: a request to remove our finalizer may have succeeded despite a timeout.
-            if children.pruner.has_pruned_all or (record.unanswered and children.pruner.may_delete_outside):
-                with self._lock:
-                    self._awaiting[obj.key] = obj
 
     def assume_cascade(self, obj: Object) -> None:
         """Act as if a watch event had shown a cascading deletion of `obj`. For tools that deliver no events."""
@@ -211,6 +206,10 @@ class ObjectReconciler:
             del self._records[key]
             self.shared.verdicts.forget(record.uid, self.spec.name)
 
+    def _await_late_children(self, obj: Object, ending: Ending) -> None:
+        with self._lock:
+            self._awaiting[obj.key] = obj, ending
+
     def _delete_late_children(self, key: ObjectKey, current: Object | None, attempt: Attempt) -> None:
         """Delete the children that appeared after we had finalized their owner.
 
@@ -220,9 +219,11 @@ class ObjectReconciler:
         with self._lock:
             if current is None:  # this only frees memory, because `get` ignores expired entries anyway
                 self._awaiting.expire()
-            owner = self._awaiting.get(key)
-            if owner is not None and current is not None and owner.deletion_timestamp is None:
+            if (awaited := self._awaiting.get(key)) is None:
+                return
+            owner, ending = awaited
+            if current is not None and owner.deletion_timestamp is None:
                 del self._awaiting[key]  # we manage the owner again, or we are about to repeat its cleanup
-        if owner is not None and (current is None or current.uid != owner.uid):
+        if current is None or current.uid != owner.uid:
             children = ChildSet(OwnerHandle(owner, self.shared.engine, attempt), self._new_record(owner))
-            children.pruner.delete_late_children()
+            children.cleanup.delete_late_children(ending)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from informers import AlreadyExistsError, ConflictError, ForbiddenError, Json
 from pysedna.controller.children import causes
 from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.ending import NOT_ENDING
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.readiness import Readiness
 from pysedna.controller.children.result import first_unready
@@ -13,7 +14,7 @@ from pysedna.controller.errors import Cancelled, TemporaryError
 from pysedna.controller.helpers.changes import with_changes
 from pysedna.controller.loop.result import Result
 from pysedna.controller.reconciler import status
-from pysedna.controller.reconciler.call import PruneAfterwards, call_function, with_delays
+from pysedna.controller.reconciler.call import call_and_prune, with_delays
 from pysedna.controller.reconciler.failure_report import ReportFailure, redacted
 from pysedna.controller.reconciler.status import Verdict
 from pysedna.controller.reconciler.status_session import StatusSession
@@ -35,8 +36,7 @@ class Reconciliation:
         with ReportFailure(self._owner, children, session):
             self._add_finalizer()
             self._check_still_managed()
-            with PruneAfterwards(children):
-                result = call_function(self._spec.reconcile, children, session)
+            result, _ = call_and_prune(self._spec.reconcile, children, session, NOT_ENDING)
             self._record.verdict = self._verdict_on_children()
             session.write(self._record.verdict)
         self._raise_failed_writes()
@@ -47,8 +47,7 @@ class Reconciliation:
 
         :return: the status with the function's changes
         """
-        with PruneAfterwards(self._children):
-            call_function(self._spec.reconcile, self._children, self._session)
+        call_and_prune(self._spec.reconcile, self._children, self._session, NOT_ENDING)
         change = self._session.change()
         return dict(with_changes(status_of(self._owner.obj), change.old, change.new))
 

@@ -113,7 +113,7 @@ class StatusSession:
         :param verdict: the reason and message for the Ready condition
         :param change: a change to store in place of the function's changes
         """
-        spec, owner, left = self.shared.spec, self._owner, self._children.pruner.left
+        spec, owner, left = self.shared.spec, self._owner, self._children.left
 
         def report() -> Report:
             if not spec.reports_status:

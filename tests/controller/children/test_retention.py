@@ -8,7 +8,7 @@ import pytest
 
 from informers import ApiError, Object, ObjectKey
 from pysedna.controller import Owns
-from pysedna.controller.children import retention
+from pysedna.controller.children import ending, retention
 from pysedna.controller.children.desired import desired
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retention import KEEP, Retention, Stored
@@ -95,7 +95,7 @@ FAR = child(MAP, "far/a")
 def test_the_finalizer_deletes_what_the_garbage_collector_cannot(
     children: list[Stored], expected: list[Stored]
 ) -> None:
-    assert retention.to_finalize(OWNER, children) == expected
+    assert ending.to_finalize(OWNER, children) == expected
 
 
 @pytest.mark.parametrize(

@@ -10,12 +10,13 @@ from informers.objects.models import kind_of
 from pysedna.controller import Cancelled, Manager, OwnershipConflict, Owns, Watch
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.desired import desired
+from pysedna.controller.children.ending import NOT_ENDING, to_finalize
 from pysedna.controller.children.engine import Engine
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.plan import body_of
-from pysedna.controller.children.retention import Stored, deletion_order, to_finalize
+from pysedna.controller.children.retention import Stored, deletion_order
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import Cache
 from pysedna.controller.loop.own_versions import OwnVersions
@@ -53,7 +54,7 @@ def client() -> FakeClient:
 @pytest.fixture
 def children(client: FakeClient) -> ChildSet:
     owner = client.resource(MAP).create({"metadata": {"name": "owner", "namespace": "default"}})
-    snapshot(client, owner).apply([[CHILD]], prune=True)
+    snapshot(client, owner).apply([[CHILD]], prune=True, check=False)
     return snapshot(client, owner)
 
 
@@ -70,26 +71,26 @@ def test_a_child_that_is_no_longer_ours_is_not_touched(
         maps.delete("default/child")
         stored = maps.create(CHILD)
     with suppress(OwnershipConflict, Cancelled):
-        children.apply([given], prune=True)
-        children.prune()
+        children.apply([given], prune=True, check=False)
+        children.prune(NOT_ENDING)
     assert maps.get("default/child") == stored
 
 
 def test_a_child_that_was_marked_to_be_kept_meanwhile_is_not_pruned(client: FakeClient, children: ChildSet) -> None:
     client.resource(MAP).patch("default/child", {"metadata": {"annotations": {"pysedna.io/keep": "true"}}})
-    children.apply([[]], prune=True)
-    children.prune()
+    children.apply([[]], prune=True, check=False)
+    children.prune(NOT_ENDING)
     assert client.stored(*MAP, "default/child")
 
 
 def test_a_child_that_is_gone_is_created_again(client: FakeClient, children: ChildSet) -> None:
     client.resource(MAP).delete("default/child")
-    assert children.apply([[CHANGED]], prune=True)[MAP]["data"] == {"a": "b"}
+    assert children.apply([[CHANGED]], prune=True, check=False)[MAP]["data"] == {"a": "b"}
 
 
 def test_a_child_that_is_built_from_its_stored_state_is_up_to_date(client: FakeClient, children: ChildSet) -> None:
     writes = len(client.writes)
-    children.apply([[client.resource(MAP).get("default/child")]], prune=True)
+    children.apply([[client.resource(MAP).get("default/child")]], prune=True, check=False)
     assert len(client.writes) == writes
 
 
@@ -108,8 +109,8 @@ def test_a_mistake_is_explained_before_anything_is_written(
 ) -> None:
     writes = len(client.writes)
     with pytest.raises((TypeError, ValueError), match=message):
-        children.apply([given], prune=True)
-    children.prune()
+        children.apply([given], prune=True, check=False)
+    children.prune(NOT_ENDING)
     assert len(client.writes) == writes
 
 

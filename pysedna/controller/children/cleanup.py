@@ -1,0 +1,122 @@
+"""`Cleanup`: gathers the facts about an owner that ends, and deletes the children that the module `ending` chooses."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+
+from informers import Json, Object
+from pysedna.controller.children import fields, propagation, tracking
+from pysedna.controller.children.client import ChildClient
+from pysedna.controller.children.deleter import Deleter
+from pysedna.controller.children.ending import Ending, plan_cleanup, to_finalize
+from pysedna.controller.children.failures import WriteFailures
+from pysedna.controller.children.propagation import Policy
+from pysedna.controller.children.result import Outcome
+from pysedna.controller.children.retention import Retention, Stored
+from pysedna.controller.children.tracking import ChildId
+from pysedna.controller.loop.caches import get_live
+
+_OPTED_OUT = "its owner has opted out"
+
+
+class Cleanup:
+    """The requests for an owner that is being deleted or has opted out. The methods share no state."""
+
+    def __init__(self, client: ChildClient, failures: WriteFailures) -> None:
+        self._client, self._owner, self._engine = client, client.owner, client.owner.engine
+        self._failures, self._deleter = failures, Deleter(client, failures)
+
+    def find_ending(self, seen: Policy | None, applied: Collection[Outcome] = ()) -> Ending:
+        """Return how the owner ends, and record its deletion policy in an annotation of the owner.
+
+        The policy is often known only from the watch events that this process has seen. The annotation preserves the
+        policy across a restart of the operator. If the policy matters for no child, no request is sent, and the policy
+        stays unknown.
+
+        :param seen: the deletion policy that the watch events of the owner have shown, if any
+        :param applied: the children that this reconcile has written
+        """
+
+        def record(current: Object) -> Json | None:
+            nonlocal ending
+            witnesses = partial(self._read_witnesses, children)
+            ending = Ending.of(replace(owner, obj=current), seen, witnesses, has_opted_out=has_opted_out(current))
+            value = propagation.annotation(current, ending.policy)
+            is_recorded = value == current.annotations.get(tracking.PROPAGATION)
+            return None if is_recorded else {"metadata": {"annotations": {tracking.PROPAGATION: value}}}
+
+        owner, has_opted_out = self._owner.latest, self._engine.has_opted_out
+        if not owner.is_deleted:
+            return Ending(has_opted_out=True)
+        ending, children = Ending(has_opted_out=has_opted_out(owner.obj)), [*self._children(applied).values()]
+        if self._client.memory.unanswered or to_finalize(owner, children, has_opted_out=ending.has_opted_out):
+            self._owner.update(record)
+        return ending
+
+    def is_cascade(self, ending: Ending, seen: Policy | None) -> bool:
+        """Return whether the owner's deletion is proved to cascade, even if `find_ending` had no reason to find out."""
+        witnesses = self._read_witnesses(self._engine.kinds.stored(self._owner.latest))
+        return (ending.policy or propagation.decide(self._owner.latest, witnesses, seen)) == "Cascade"
+
+    def delete_children(self, ending: Ending, applied: Collection[Outcome] = ()) -> ChildId | None:
+        """Delete the children that the garbage collector cannot delete, or would delete in the wrong order.
+
+        Once the owner is finalized, nothing retries these deletions. So a deletion that fails raises its error.
+
+        :param applied: the children that this reconcile has written
+        :return: a child that the owner has to wait for, or None if the cleanup has finished
+        """
+        owner, stored = self._owner.latest, self._children(applied)
+        for child, kind in self._client.memory.unanswered.items():
+            if child not in stored and (obj := get_live(self._client.resource(kind), child.key)) is not None:
+                stored[child] = Stored(obj, self._engine.kinds[kind].owns)
+        children = [*stored.values()]
+        self._deleter.update_references(children, children)
+        plan = plan_cleanup(ending, owner, children)
+        if plan.in_doubt:
+            self._owner.warn(
+                "ChildrenKept",
+                f"kept {tracking.name_some(plan.in_doubt)}: the operator cannot tell whether the object was deleted "
+                "with --cascade=orphan. If they and their data are no longer needed, delete them by hand",
+            )
+        cause = "its owner is being deleted" if owner.is_deleted else _OPTED_OUT
+        return plan.paused or self._delete(plan.delete, children, cause)
+
+    def delete_late_children(self, ending: Ending) -> None:
+        """Delete the children that appeared after the owner was finalized, see `ending.expects_late_children`."""
+        owner = self._owner.latest
+        children = self._engine.kinds.stored(owner)
+        if not owner.is_deleted:
+            self._delete(plan_cleanup(ending, owner, children).delete, children, _OPTED_OUT)
+            return
+        late = [
+            child
+            for child in to_finalize(owner, children, has_opted_out=ending.has_opted_out)
+            if not owner.can_be_referenced(child.obj.namespace)
+            if fields.was_created_by(child.obj.to_dict(), owner.reconciler)  # skips a child restored from a backup
+        ]
+        self._delete(late, children, "its owner has been deleted")
+
+    def _delete(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> ChildId | None:
+        deleted = self._deleter.delete(to_delete, children, cause)
+        self._failures.escalate(deleted.failed)
+        return deleted.waits_for
+
+    def _children(self, applied: Collection[Outcome]) -> dict[ChildId, Stored]:
+        cached = {child.id: child for child in self._engine.kinds.stored(self._owner.latest)}
+        return cached | {each.id: Stored(each.stored, each.owns) for each in applied if each.stored is not None}
+
+    def _read_witnesses(self, children: Sequence[Stored]) -> Iterator[Object]:
+        """Read from the server and yield each child to which we gave an owner reference.
+
+        Orphaning removes these references, and the cache may not show the removal yet.
+        """
+        owner = self._owner.latest
+        for child in children:
+            if owner.can_be_referenced(child.obj.namespace):
+                live = get_live(self._client.resource((child.obj.api_version, child.obj.kind)), child.id.key)
+                is_ours = live is not None and tracking.relation(live, owner) is tracking.Relation.OWN
+                if live is not None and is_ours and Stored(live, child.owns).retention is not Retention.KEEP:
+                    yield live

@@ -1,0 +1,165 @@
+"""Pure functions that decide what happens to the children when their owner ends.
+
+An owner *ends* if it is deleted, or if it opts out, which means that the reconciler's `manages` function now returns
+False for it. Only a child inside the owner's namespace can have an owner reference. A cluster-scoped owner has all its
+children "inside".
+
+=====================  ==============  ============  =======================================================
+the owner              `Deletion`      child inside  child outside
+=====================  ==============  ============  =======================================================
+opted out              (not deleted)   pruned        pruned
+deleted                CASCADE         collected     deleted
+deleted                ORPHAN          collected     kept
+deleted                UNKNOWN         collected     kept, with a warning
+opted out and deleted  CASCADE         collected     pruned
+opted out and deleted  ORPHAN          collected     kept
+opted out and deleted  UNKNOWN         collected     kept, with a warning
+opted out and deleted  UNCONTRADICTED  collected     pruned, unless that would delete a StatefulSet's claims
+=====================  ==============  ============  =======================================================
+
+- *Pruned* means that we delete the child only if we would delete it as a child that is no longer desired. So a
+  PersistentVolumeClaim normally stays, see `retention.prunable`.
+- *Collected* means that the garbage collector decides. It deletes a child that has an owner reference, and it removes
+  the references if the user asked to orphan the children. We delete such a child ourselves only if the order matters,
+  and only if the garbage collector would delete the child too.
+
+In every row, we keep a child that must outlive its owner (`Retention.KEEP`), the Namespace of such a child, and any
+object that is not certainly ours (`retention.is_deletable`).
+
+`plan_cleanup` applies the table. The module `cleanup` gathers the facts for it, and sends the requests.
+"""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from informers import Object
+from pysedna.controller.children import propagation, retention
+from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of
+from pysedna.controller.children.pause import is_paused
+from pysedna.controller.children.propagation import Policy
+from pysedna.controller.children.retention import Retention, Stored
+from pysedna.controller.children.tracking import ChildId, Owner
+
+
+class Deletion(enum.Enum):
+    """What we know about the propagation policy of the request that deleted the owner."""
+
+    CASCADE = "the deletion is proved to cascade"
+    ORPHAN = "the user asked to orphan the children"
+    UNKNOWN = "the user may have asked to orphan the children"
+    UNCONTRADICTED = "nothing proves a cascade, but the owner has opted out, and no child looks orphaned"
+
+
+@dataclass(frozen=True, slots=True)
+class Ending:
+    """A row of the table in the module docstring."""
+
+    deletion: Deletion = Deletion.UNKNOWN
+    has_opted_out: bool = False
+
+    @classmethod
+    def of(
+        cls, owner: Owner, seen: Policy | None, witnesses: Callable[[], Iterable[Object]], *, has_opted_out: bool
+    ) -> Ending:
+        """Return how the deleted `owner` ends.
+
+        :param seen: the deletion policy that the watch events of the owner have shown, if any
+        :param witnesses: returns the children that were given an owner reference, as the server has them now
+        """
+        if (policy := propagation.decide(owner, witnesses(), seen)) is not None:
+            return cls(Deletion.CASCADE if policy == "Cascade" else Deletion.ORPHAN, has_opted_out)
+        # An opt-out asks us to prune the children, whether or not the owner is deleted. So we need no proof of a
+        # cascade, and only a sign of orphaning can stop us.
+        is_uncontradicted = has_opted_out and not propagation.raise_doubt(witnesses())
+        return cls(Deletion.UNCONTRADICTED if is_uncontradicted else Deletion.UNKNOWN, has_opted_out)
+
+    @property
+    def policy(self) -> Policy | None:
+        """The deletion policy that we can prove, or None."""
+        return _PROVED.get(self.deletion)
+
+
+NOT_ENDING = Ending()
+"""The `Ending` for an ordinary reconcile. If the owner turns out to be deleted meanwhile, its policy is unknown."""
+
+_PROVED: dict[Deletion, Policy] = {Deletion.CASCADE: "Cascade", Deletion.ORPHAN: "Orphan"}
+
+
+class CleanupPlan(NamedTuple):
+    """What our finalizer does with the children of an owner that ends."""
+
+    delete: Sequence[Stored] = ()
+    in_doubt: Sequence[ChildId] = ()
+    """The children that are kept only because the user may have asked to orphan them."""
+    paused: ChildId | None = None
+    """A paused child that has to be deleted. The owner waits until the pause ends."""
+
+
+def plan_cleanup(ending: Ending, owner: Owner, children: Sequence[Stored]) -> CleanupPlan:
+    """Return which of all the owner's `children` we delete now, according to the table in the module docstring."""
+    if not owner.is_deleted:
+        return CleanupPlan(retention.prunable(owner, children, ())[0])
+    due = to_finalize(owner, children, has_opted_out=ending.has_opted_out)
+    delete = [child for child in due if not is_orphaned(ending, owner, child)]
+    in_doubt = [] if ending.policy else sorted(child.id for child in due if is_orphaned(ending, owner, child))
+    # Nothing would delete a paused child once the owner is gone, so the owner has to wait for that child. We delete no
+    # other child meanwhile, because one of them may be the Namespace that contains the paused child.
+    if paused := [child.id for child in delete if is_paused(child.obj)]:
+        return CleanupPlan((), in_doubt, min(paused))
+    return CleanupPlan(delete, in_doubt)
+
+
+def is_orphaned(ending: Ending, owner: Owner, child: Stored) -> bool:
+    """Return whether `child` must be left alone because the owner was, or may have been, deleted with policy Orphan."""
+    if not owner.is_deleted or child.retention is Retention.KEEP:
+        return False
+    if owner.can_be_referenced(child.obj.namespace):
+        return propagation.ORPHAN in owner.obj.finalizers or not owner.is_referenced_by(child.obj)
+    match ending.deletion:
+        case Deletion.CASCADE:
+            return False
+        case Deletion.UNCONTRADICTED:  # the policy might still be Orphan, so do not risk any data
+            return retention.deletes_claims(child.obj)
+        case Deletion.ORPHAN | Deletion.UNKNOWN:
+            return True
+
+
+def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool = False) -> list[Stored]:
+    """Return the children that our finalizer must delete if the deletion of `owner` cascades.
+
+    The result includes the children outside the owner's namespace. If there is such a child, or if any child is a CRD,
+    the result also includes the workloads and custom objects, so that they are deleted in the right order. The garbage
+    collector deletes all other children.
+
+    :param has_opted_out: if true, a child outside the owner's namespace is included only if pruning would delete it
+    """
+    ours = [child for child in children if retention.is_deletable(child.obj, owner)]
+    kept = [child for child in ours if child.retention is Retention.KEEP]
+    outliving = {child.id for child in retention.with_namespaces(kept, ours)}
+    doomed = [child for child in ours if child.id not in outliving]
+    outside = [child for child in doomed if not owner.can_be_referenced(child.obj.namespace)]
+    if has_opted_out:
+        prunable = {child.id for child in retention.prunable(owner, children, ())[0]}
+        outside = [child for child in outside if child.id in prunable]
+    defined = {defined_kind(child.obj) for child in ours if child.id[:2] == CRD}
+    if not outside and not defined:
+        return []
+    inside = [child for child in doomed if owner.is_referenced_by(child.obj)]
+    return [*outside, *(child for child in inside if wave_of(child.id) >= Wave.WORKLOADS or child.id[:2] in defined)]
+
+
+def expects_late_children(ending: Ending, owner: Owner, *, has_unanswered_creation: bool) -> bool:
+    """Return whether we have to delete the children that appear after the cleanup.
+
+    The server may carry out a create request long after the request has timed out on our side. After an opt-out, the
+    garbage collector deletes no such child. After a deletion, it deletes the children inside the owner's namespace.
+
+    :param has_unanswered_creation: whether a request to create a child outside the owner's namespace has timed out
+    """
+    if not owner.is_deleted:
+        return True
+    return has_unanswered_creation and ending.deletion in (Deletion.CASCADE, Deletion.UNCONTRADICTED)
