@@ -59,7 +59,9 @@ class Replica:
         """Stop it if it still runs, and wait for that."""
         error = self.running.stop()
         self._world.log(self.name, f"has ended with {error!r}")
-        if error is not None and not isinstance(error, LeadershipLost):  # a busy machine can cost it the Lease
+        # A busy machine can cost a replica its Lease, and our faults can keep its caches from working.
+        is_expected = isinstance(error, LeadershipLost) or "giving up the lead" in str(error)
+        if error is not None and not is_expected:
             self._world.report(f"{self.name} has ended with {error!r}")
         self.manager.client.close()
         self.proxy.close()
