@@ -38,6 +38,10 @@ class Cleanup:
         :param seen: the deletion policy that the watch events of the owner have shown, if any
         :param applied: the children that this reconcile has written
         """
+        owner, has_opted_out = self._owner.latest, self._engine.has_opted_out
+        if not owner.is_deleted:
+            return Ending(has_opted_out=True)
+        ending, children = Ending(has_opted_out=has_opted_out(owner.obj)), [*self._children(applied).values()]
 
         def record(current: Object) -> Json | None:
             nonlocal ending
@@ -47,10 +51,6 @@ class Cleanup:
             is_recorded = value == current.annotations.get(tracking.PROPAGATION)
             return None if is_recorded else {"metadata": {"annotations": {tracking.PROPAGATION: value}}}
 
-        owner, has_opted_out = self._owner.latest, self._engine.has_opted_out
-        if not owner.is_deleted:
-            return Ending(has_opted_out=True)
-        ending, children = Ending(has_opted_out=has_opted_out(owner.obj)), [*self._children(applied).values()]
         if self._client.memory.unanswered or to_finalize(owner, children, has_opted_out=ending.has_opted_out):
             self._owner.update(record)
         return ending
@@ -88,16 +88,13 @@ class Cleanup:
         """Delete the children that appeared after the owner was finalized, see `ending.expects_late_children`."""
         owner = self._owner.latest
         children = self._engine.kinds.stored(owner)
-        if not owner.is_deleted:
-            self._delete(plan_cleanup(ending, owner, children).delete, children, _OPTED_OUT)
-            return
-        late = [
-            child
-            for child in to_finalize(owner, children, has_opted_out=ending.has_opted_out)
-            if not owner.can_be_referenced(child.obj.namespace)
-            if fields.was_created_by(child.obj.to_dict(), owner.reconciler)  # skips a child restored from a backup
-        ]
-        self._delete(late, children, "its owner has been deleted")
+        late = plan_cleanup(ending, owner, children).delete
+        if owner.is_deleted:
+            # The garbage collector deletes the children inside the namespace. A child that we have not created may have
+            # been restored from a backup, and its owner may be restored next.
+            outside = [child for child in late if not owner.can_be_referenced(child.obj.namespace)]
+            late = [child for child in outside if fields.was_created_by(child.obj.to_dict(), owner.reconciler)]
+        self._delete(late, children, "its owner has been deleted" if owner.is_deleted else _OPTED_OUT)
 
     def _delete(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> ChildId | None:
         deleted = self._deleter.delete(to_delete, children, cause)

@@ -11,8 +11,21 @@ from pysedna.controller import Cancelled, Context, Manager, Owns, Result
 from pysedna.controller.children import propagation
 from pysedna.controller.children.tracking import CONTROLLER, PROPAGATION, Owner
 from pysedna.testing import FakeClient, assert_converges
-from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, condition, definition, job, naming
+from tests.controller.children.apps import (
+    APP,
+    JOB,
+    MAP,
+    STATEFUL_SET,
+    App,
+    Json,
+    child,
+    condition,
+    definition,
+    job,
+    naming,
+)
 from tests.controller.children.program import Programs
+from tests.controller.children.test_replacement import database
 
 ROLE = ("rbac.authorization.k8s.io/v1", "ClusterRole")
 DELETED = "2030-01-01T00:00:00Z"
@@ -162,7 +175,7 @@ def test_the_evidence_outlasts_a_restart(app: App, programs: Programs) -> None:
 def test_a_child_whose_creation_had_no_answer_is_deleted_although_no_cache_has_it(app: App, programs: Programs) -> None:
     programs.start(APP, naming([child(ROLE)]), owns=[ROLE])
     programs.lag["ClusterRole"] = 0
-    programs.client.fail_next("patch", "ClusterRole", RequestTimeout("no answer", maybe_applied=True), applied=True)
+    lose_the_answer_to_the_next_creation(programs, ROLE)
     programs.settle()
     app.client.resource(APP).delete(app.key)
     programs.settle()
@@ -242,3 +255,39 @@ def test_a_reconcile_that_learns_of_the_deletion_from_its_own_write_leaves_the_o
     with pytest.raises(Cancelled):
         app.reconcile(reconcile, *owns, finalize=lambda obj, context: None)
     assert app.get(JOB).uid == before
+
+
+def lose_the_answer_to_the_next_creation(programs: Programs, kind: tuple[str, str]) -> None:
+    programs.client.fail_next("patch", kind[1], RequestTimeout("no answer", maybe_applied=True), applied=True)
+
+
+def test_a_second_request_that_orphans_also_stops_the_search_for_late_children(app: App, programs: Programs) -> None:
+    def finalize(obj: Json, context: Context) -> Result | None:
+        return None if "spec" in obj else Result(requeue_after=60)
+
+    programs.start(APP, naming([child(ROLE)]), owns=[ROLE], finalize=finalize, name="apps")
+    lose_the_answer_to_the_next_creation(programs, ROLE)
+    programs.settle()
+    for how in ("Background", "Orphan"):
+        app.client.resource(APP).delete(app.key, propagation=how)
+        programs.settle()
+    app.edit(APP, {"spec": {"finish": True}, "metadata": {"finalizers": ["pysedna.io/apps"]}})
+    programs.settle(60)
+    assert (app.get(), len(programs.client.stored(*ROLE))) == (None, 1)
+
+
+def test_the_search_for_late_children_spares_a_stateful_set_that_the_cleanup_has_kept(
+    app: App, programs: Programs
+) -> None:
+    outside = database(persistentVolumeClaimRetentionPolicy={"whenDeleted": "Delete"})
+    reconcile = naming([outside | {"metadata": {"namespace": "kube-public"}}])
+    owns = [Owns(STATEFUL_SET, namespaces=["kube-public"])]
+    programs.start(APP, reconcile, owns=owns, manages=lambda obj: "spec" not in obj)
+    lose_the_answer_to_the_next_creation(programs, STATEFUL_SET)
+    programs.settle()
+    app.edit(APP, {"spec": {"optOut": True}})
+    app.client.resource(APP).delete(app.key)
+    programs.client.compact()  # the operator has to list the Apps again, so it misses the proof of the cascade
+    programs.settle()
+    programs.settle(60)
+    assert (app.get(), len(programs.client.stored(*STATEFUL_SET))) == (None, 1)
