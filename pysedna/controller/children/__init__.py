@@ -23,7 +23,8 @@ One reconcile goes through these steps. The module `child_set` runs the steps, a
 Children that an earlier operator created may be missing from our caches. The module `handed_over` finds these children,
 so that `Context.children` can return them.
 
-Jobs, Secrets and StatefulSets add rules of their own to the steps of a reconcile, see the package `kinds`. Every
+Jobs, Secrets and StatefulSets add rules of their own to the steps of a reconcile, see the package `kinds`. The module
+`stateful_sets` has the facts about StatefulSets that these rules share with pruning and with `pysedna diff`. Every
 request that changes the owner object is sent by the class `owner.OwnerHandle`.
 
 When the owner is deleted, the garbage collector deletes the children that have an owner reference. Our finalizer

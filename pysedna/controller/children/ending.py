@@ -123,7 +123,7 @@ def is_orphaned(ending: Ending, owner: Owner, child: Stored) -> bool:
         case Deletion.CASCADE:
             return False
         case Deletion.UNCONTRADICTED:  # the policy might still be Orphan, so do not risk any data
-            return retention.deletes_claims(child.obj)
+            return retention.takes_claims_along(child.obj)
         case Deletion.ORPHAN | Deletion.UNKNOWN:
             return True
 

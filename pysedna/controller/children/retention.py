@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from informers import Event, Object
-from pysedna.controller.children import tracking
+from pysedna.controller.children import stateful_sets, tracking
 from pysedna.controller.children.desired import Desired, addresses, references
 from pysedna.controller.children.obstacles import is_obstacle
 from pysedna.controller.children.order import CRD, Wave, is_custom_group, wave_of, waves
@@ -113,13 +113,13 @@ def runs_pods(child: ChildId) -> bool:
     return wave_of(child) is Wave.WORKLOADS and not is_custom_group(child.group)
 
 
-def deletes_claims(child: Object) -> bool:
+def takes_claims_along(child: Object) -> bool:
     """Return whether `child` is a StatefulSet whose PersistentVolumeClaims are deleted with it."""
-    if (child.api_version, child.kind) != ("apps/v1", "StatefulSet"):
+    if (child.api_version, child.kind) != stateful_sets.STATEFUL_SET:
         return False
     if "spec" not in child:
         return True  # the cache has only the StatefulSet's metadata, so assume that the claims would be deleted
-    return bool(child["spec"].get("persistentVolumeClaimRetentionPolicy", {}).get("whenDeleted") == "Delete")
+    return stateful_sets.deletes_claims(child["spec"])
 
 
 def is_deletable(child: Object, owner: Owner) -> bool:
@@ -172,7 +172,7 @@ def deletable_now(
     used = {address for each in unwritten if each.stored is not None for address in references(each.stored.to_dict())}
 
     def can_go(child: Stored) -> bool:
-        if _holds_data(child.id, child.owns) or deletes_claims(child.obj):
+        if _holds_data(child.id, child.owns) or takes_claims_along(child.obj):
             return not (only_obstacles or unwritten or keep_data)
         is_needed = child.id[:2] in kinds or child.id.key in keys or not used.isdisjoint(addresses(child.id))
         errors = [each.error for each in unwritten if each.id[:2] == child.id[:2]]

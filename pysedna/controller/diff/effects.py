@@ -17,6 +17,15 @@ from informers.objects import TRAITS
 from pysedna.controller.children.kinds import rules_for
 from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.retention import DATA, runs_pods
+from pysedna.controller.children.stateful_sets import (
+    deletes_claims,
+    ordinal_of,
+    ordinals,
+    partition,
+    pod_name,
+    revision_of,
+    templates,
+)
 from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.diff.recording import RecordedObject, Recording
 
@@ -156,15 +165,15 @@ def _of_deletion(child: ChildId, entry: RecordedObject, dependents: Dependents) 
     elif old.get("replicas") != 0 or before.get("status", {}).get("replicas"):
         result = {Effect.RESTART if new and new.get("replicas") != 0 else Effect.STOP: ""}
         if new and child[:2] == STATEFUL_SET:
-            result |= _of_scaling(child, new, {*_ordinals(old), *_by_ordinal(child, dependents.pods)})
-    if not is_orphaning and _deletes_claims(old, "whenDeleted"):
+            result |= _of_scaling(child, new, {*ordinals(old), *_by_ordinal(child, dependents.pods)})
+    if not is_orphaning and templates(old) and deletes_claims(old):
         result[Effect.DELETE_DATA] = "its retention policy has whenDeleted: Delete"
     # The retention policy is Retain, but it may have been Delete earlier. The policy Delete makes the StatefulSet the
     # owner of its PersistentVolumeClaims. After a switch to Retain, Kubernetes removes these owner references with a
     # delay, and never from a claim that has no pod. A claim that keeps the reference is deleted with the StatefulSet.
     elif not is_orphaning and (owned := [each.name for each in dependents.claims if _is_owned(each, before)]):
         result[Effect.DELETE_DATA] = f"the garbage collector deletes the claims that it still owns: {_some(owned)}"
-    elif old.get("volumeClaimTemplates") and Effect.DELETE_DATA not in result:
+    elif templates(old) and Effect.DELETE_DATA not in result:
         result[Effect.KEEP_CLAIMS] = ""
     return result
 
@@ -238,17 +247,17 @@ def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Ob
         if not _is_observed(before):
             return not _is_released(old, ordinal)
         if (pod := pods.get(ordinal)) is not None and pod.deletion_timestamp is None:
-            return bool(pod.labels.get("controller-revision-hash") != update_revision)
+            return revision_of(pod) != update_revision
         # The pod is missing or terminating, and is about to be created again. If the pod's ordinal is below the
         # partition, the new pod gets the old revision.
         return not _is_released(old, ordinal) and current_revision != update_revision
 
-    running = {*_ordinals(old), *pods}
+    running = {*ordinals(old), *pods}
     released = [ordinal for ordinal in sorted(running) if _is_released(new, ordinal)]
     result: Effects = {}
     if released and old["template"] != new["template"]:
         result[Effect.RESTART] = ""
-    elif outdated := [f"{child.key.name}-{ordinal}" for ordinal in released if is_outdated(ordinal)]:
+    elif outdated := [pod_name(child.key.name, ordinal) for ordinal in released if is_outdated(ordinal)]:
         result[Effect.RESTART] = _RELEASED.format(_some(outdated))
     return result | _of_scaling(child, new, running)
 
@@ -260,34 +269,19 @@ def _of_scaling(child: ChildId, new: Json, running: set[int]) -> Effects:
     pod's claims. The garbage collector then deletes the claims together with the pod. This works for a pod that is
     running or terminating. The claims of a pod that is already gone are kept, even if the policy changes to Delete.
     """
-    removed = [f"{child.key.name}-{ordinal}" for ordinal in sorted(running) if ordinal not in _ordinals(new)]
-    if removed and _deletes_claims(new, "whenScaled"):
+    removed = [pod_name(child.key.name, ordinal) for ordinal in sorted(running) if ordinal not in ordinals(new)]
+    if removed and templates(new) and deletes_claims(new, "whenScaled"):
         return {Effect.STOP: "", Effect.DELETE_DATA: f"whenScaled: Delete deletes the claims of {_some(removed)}"}
     return {Effect.STOP: ""} if removed else {}
 
 
 def _is_released(spec: Json, ordinal: int) -> bool:
-    """Return whether the update strategy in `spec` lets the StatefulSet controller update the pod with this ordinal.
-
-    The partition is counted from the StatefulSet's first ordinal, not from 0.
-    """
-    partition = spec.get("updateStrategy", {}).get("rollingUpdate", {}).get("partition", 0)
-    return not _is_held(spec) and ordinal in _ordinals(spec)[partition:]
-
-
-def _ordinals(spec: Json) -> range:
-    start = spec.get("ordinals", {}).get("start", 0)
-    return range(start, start + spec.get("replicas", 1))
+    """Return whether the update strategy in `spec` lets the StatefulSet controller update the pod with this ordinal."""
+    return not _is_held(spec) and ordinal in ordinals(spec)[partition(spec) :]
 
 
 def _by_ordinal(child: ChildId, pods: Iterable[Object]) -> dict[int, Object]:
-    names = ((*pod.name.rpartition("-"), pod) for pod in pods)
-    return {int(ordinal): pod for name, _, ordinal, pod in names if name == child.key.name and ordinal.isdecimal()}
-
-
-def _deletes_claims(spec: Json, when: str) -> bool:
-    policy = spec.get("persistentVolumeClaimRetentionPolicy", {})
-    return bool(spec.get("volumeClaimTemplates")) and policy.get(when) == "Delete"
+    return {ordinal: pod for pod in pods if (ordinal := ordinal_of(child.key.name, pod)) is not None}
 
 
 def _is_owned(claim: Object, owner: Json) -> bool:

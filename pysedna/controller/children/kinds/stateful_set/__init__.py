@@ -28,7 +28,6 @@ from itertools import count
 from informers import (
     ApiError,
     ConflictError,
-    GroupVersionKind,
     Json,
     LabelSelector,
     NotFoundError,
@@ -50,12 +49,12 @@ from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retention import Retention, retention
+from pysedna.controller.children.stateful_sets import STATEFUL_SET, deletes_claims, ordinals, pod_name, templates
 from pysedna.controller.children.tracking import DIGEST, HELD_FOR, REPLACING, ChildId
 from pysedna.controller.errors import ControllerError, TemporaryError
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.watches import Owns
 
-STATEFUL_SET = GroupVersionKind("apps/v1", "StatefulSet")
 # Pods and claims are not watched, and some changes to them do not show in the status of their StatefulSet. So while we
 # wait for them, we poll at growing intervals.
 _FIRST_POLL, _LONGEST_POLL = 1.0, 30.0  # seconds
@@ -175,7 +174,7 @@ class StatefulSetRules(KindRules):
                 raise ControllerError(f"{child.id} is in the middle of a replacement")
             body = self._first_creatable(child, succession.choices(self._owner.latest, body, saved))
             desired_spec = saved.desired_spec
-            has_moved = pods.ordinals(body["spec"]).start != pods.ordinals(saved.predecessor["spec"]).start
+            has_moved = ordinals(body["spec"]).start != ordinals(saved.predecessor["spec"]).start
         spec = body["spec"]
         candidates = self._pods(child.id.key, LabelSelector.from_dict(spec["selector"]))
         for pod in candidates if child.owns.replace else ():
@@ -260,10 +259,10 @@ class StatefulSetRules(KindRules):
         The StatefulSet controller also removes these references, but it might not have processed every claim yet.
         """
         spec, cause = stored.to_dict()["spec"], "its StatefulSet is about to be replaced"
-        for name in claims.templates(spec):
+        for name in templates(spec):
             for ordinal, claim in self._claims_of_template(stored, name):
                 if claim is not None:
-                    pod = f"{stored.name}-{ordinal}" if ordinal in pods.ordinals(spec) else None
+                    pod = pod_name(stored.name, ordinal) if ordinal in ordinals(spec) else None
                     self._client.change(claim, partial(claims.release, stored, pod, cause))
 
     def _forget_predecessor(self, stored: Object) -> None:
@@ -311,7 +310,7 @@ class StatefulSetRules(KindRules):
 
     def _enforce_retain(self, child: Desired, stored: Object) -> None:
         """Release the claims if `stored` has ``whenDeleted: Retain``, and the manifest does not ask for Delete."""
-        is_retained = not succession.deletes_claims(child.manifest.get("spec", {}))
+        is_retained = not deletes_claims(child.manifest.get("spec", {}))
         if child.owns.update and is_retained and succession.may_have_switched_to_retain(stored):
             self._release_claims(stored)
 
@@ -361,8 +360,8 @@ class StatefulSetRules(KindRules):
 
         Such a pod was orphaned by another client, not by our replacement, so we must not delete it.
         """
-        for ordinal in pods.ordinals(spec):
-            pod = get_live(self._client.resource(POD), ObjectKey(key.namespace, f"{key.name}-{ordinal}"))
+        for ordinal in ordinals(spec):
+            pod = get_live(self._client.resource(POD), ObjectKey(key.namespace, pod_name(key.name, ordinal)))
             if pod is not None and pod.controller is None and (obstacle := pods.misfit(pod.to_dict(), spec)):
                 return f"it cannot adopt the pod {pod.name}, because {obstacle}: delete the pod, which keeps its claims"
         return ""
@@ -375,7 +374,7 @@ class StatefulSetRules(KindRules):
         """
         is_done, is_ready, waiting = True, readiness(stored).ready, ""
         found = [] if child.read else [*self._claims(child, stored)]
-        for desired in claims.templates(child.manifest.get("spec", {})).values():
+        for desired in templates(child.manifest.get("spec", {})).values():
             in_use = [claim for template, _, is_in_use, claim in found if template is desired and is_in_use and claim]
             claims.check_not_shrunk(self._owner.latest, desired, in_use)
         for template, stored_template, is_in_use, claim in found:
@@ -482,20 +481,20 @@ class StatefulSetRules(KindRules):
     def _claims(self, child: Desired, stored: Object) -> Iterator[tuple[Json, Json, bool, Object | None]]:
         """Yield (desired template, stored template, whether a replica uses the claim, claim) for each claim."""
         spec = stored.to_dict()["spec"]
-        stored_templates = claims.templates(spec)
-        for name, template in claims.templates(child.manifest.get("spec", {})).items():
+        stored_templates = templates(spec)
+        for name, template in templates(child.manifest.get("spec", {})).items():
             if name in stored_templates:
                 for ordinal, claim in self._claims_of_template(stored, name):
-                    yield template, stored_templates[name], ordinal in pods.ordinals(spec), claim
+                    yield template, stored_templates[name], ordinal in ordinals(spec), claim
 
     def _claims_of_template(self, stored: Object, name: str) -> Iterator[tuple[int, Object | None]]:
         """Yield (ordinal, claim) for each replica, and then for each claim that a scale-down has left behind."""
-        ordinals = pods.ordinals(stored.to_dict()["spec"])
-        for ordinal in count(ordinals.start):
+        in_use = ordinals(stored.to_dict()["spec"])
+        for ordinal in count(in_use.start):
             claim = get_live(
                 self._client.resource(CLAIM), ObjectKey(stored.namespace, f"{name}-{stored.name}-{ordinal}")
             )
-            if claim is None and ordinal not in ordinals:
+            if claim is None and ordinal not in in_use:
                 return
             yield ordinal, claim
 

@@ -18,16 +18,12 @@ from informers.objects import JsonView, exact_quantity
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write, preconditions
+from pysedna.controller.children.stateful_sets import templates
 from pysedna.controller.children.tracking import REQUESTED_SIZE, Owner
 from pysedna.controller.errors import TemporaryError
 
 CLAIM = GroupVersionKind("v1", "PersistentVolumeClaim")
 _RESIZE_ERRORS = ("ControllerResizeError", "NodeResizeError")
-
-
-def templates(spec: JsonView) -> dict[str, Json]:
-    """Return the claim templates in the spec of a StatefulSet, by name."""
-    return {each.get("metadata", {}).get("name", ""): each for each in spec.get("volumeClaimTemplates", ())}
 
 
 def normalize_sizes(manifest: Json) -> None:

@@ -15,10 +15,11 @@ from collections.abc import Iterable
 
 from informers import Json, LabelSelector, Object
 from pysedna.controller.children import tracking
-from pysedna.controller.children.kinds.stateful_set.claims import size, storage, templates
+from pysedna.controller.children.kinds.stateful_set.claims import size, storage
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write, deletion, other_references, preconditions
 from pysedna.controller.children.replacement import Replacement
+from pysedna.controller.children.stateful_sets import ordinal_of, ordinals, templates
 from pysedna.controller.children.tracking import Owner
 from pysedna.controller.helpers.ownership import owner_reference
 
@@ -81,19 +82,10 @@ def check_numbers(fields: Json, path: str = "spec") -> None:
             raise ValueError(f"{path}.{name} of a StatefulSet: expected a number from 0 to {2**31 - 1}, got {value}")
 
 
-def ordinals(spec: Json) -> range:
-    """Return the ordinals of the pods that a StatefulSet with this spec should have."""
-    start = int(spec.get("ordinals", {}).get("start", 0))
-    return range(start, start + spec.get("replicas", 1))
-
-
 def replicas_to_adopt(name: str, spec: Json, pods: Iterable[Object]) -> int:
     """Return how many replicas a new StatefulSet needs so that it deletes none of the `pods` that it could adopt."""
-    found = [0]
-    for pod in pods:
-        if _is_adoptable(name, pod):
-            found.append(int(pod.name.rpartition("-")[2]) + 1 - ordinals(spec).start)
-    return max(found)
+    found = [ordinal for pod in pods if _is_free(pod) and (ordinal := ordinal_of(name, pod)) is not None]
+    return max([0, *(ordinal + 1 - ordinals(spec).start for ordinal in found)])
 
 
 def hold(owner: Owner, stateful_set: Object, pod: Object) -> Write | None:
@@ -113,7 +105,8 @@ def hold_misfit(owner: Owner, name: str, spec: Json, pod: Object) -> Write | Non
     reference to `owner`. Once the StatefulSet exists, pods with this label are passed to `let_go`, which deletes them
     if they do not fit the StatefulSet's spec.
     """
-    is_due = _is_adoptable(name, pod) and tracking.HELD_FOR not in pod.labels and misfit(pod.to_dict(), spec)
+    is_adoptable = _is_free(pod) and ordinal_of(name, pod) is not None
+    is_due = is_adoptable and tracking.HELD_FOR not in pod.labels and misfit(pod.to_dict(), spec)
     return _hold(owner, name, pod) if is_due else None
 
 
@@ -147,7 +140,6 @@ def _hold(owner: Owner, name: str, pod: Object) -> Write:
     return Write("patch", _holding(pod, references, name), "held", "its StatefulSet is about to be created again")
 
 
-def _is_adoptable(name: str, pod: Object) -> bool:
-    """Return whether a StatefulSet of this name would adopt `pod`, provided that its selector matches."""
-    prefix, _, ordinal = pod.name.rpartition("-")
-    return prefix == name and ordinal.isdecimal() and pod.controller is None and not pod.deletion_timestamp
+def _is_free(pod: Object) -> bool:
+    """Return whether a StatefulSet would adopt `pod`, provided that the pod's name and labels match."""
+    return pod.controller is None and not pod.deletion_timestamp

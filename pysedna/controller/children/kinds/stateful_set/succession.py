@@ -36,11 +36,11 @@ from typing import NamedTuple
 import msgspec
 
 from informers import GroupVersionKind, Json, Object, ObjectKey
-from informers.objects import JsonView
-from pysedna.controller.children import changes, fields, plan, tracking
+from pysedna.controller.children import changes, fields, plan, stateful_sets, tracking
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.kinds.stateful_set.pods import replacement
 from pysedna.controller.children.plan import Write
+from pysedna.controller.children.stateful_sets import RETENTION_POLICY, deletes_claims
 from pysedna.controller.children.tracking import Owner, Relation
 from pysedna.controller.helpers.changes import content_of
 from pysedna.controller.helpers.ownership import owner_reference
@@ -48,7 +48,6 @@ from pysedna.controller.helpers.ownership import owner_reference
 REVISION = GroupVersionKind("apps/v1", "ControllerRevision")
 NOT_OBSERVED = "its controller has not seen its latest spec yet"
 
-_POLICY = "persistentVolumeClaimRetentionPolicy"
 # Before a replacement, we set a StatefulSet's claim retention policy to Retain, and use this field manager for that
 # write. The reconciler has a different field manager, so to the reconciler the write looks like another client's edit.
 # If the user cancels the replacement by reverting the manifest, the reconciler undoes that edit like any other, which
@@ -103,13 +102,13 @@ def obstacle(child: Desired, stored: Object, new_spec: Json, pods: Iterable[Obje
     status = stored.get("status", {})
     if status.get("observedGeneration") != stored.generation:
         return NOT_OBSERVED
-    if not (partition := new_spec.get("updateStrategy", {}).get("rollingUpdate", {}).get("partition")):
+    if not (partition := stateful_sets.partition(new_spec)):
         return ""
     # A StatefulSet may have adopted pods with an older template, for example after a restore. Its status then shows no
     # unfinished rollout. So also compare the revision in each pod's label with the latest revision.
     ours = [pod for pod in pods if pod.controller and pod.controller.uid == stored.uid and not pod.deletion_timestamp]
-    revisions = {status.get("currentRevision"), *(pod.labels.get("controller-revision-hash") for pod in ours)}
-    if revisions - {status.get("updateRevision"), None}:
+    revisions = {status.get("currentRevision"), *map(stateful_sets.revision_of, ours)}
+    if revisions - {status.get("updateRevision"), None, ""}:
         return f"the partition {partition} holds a rollout: finish the rollout by setting the partition to 0"
     if ("spec", "template") not in changes.unchanged(child, stored):
         return f"the partition {partition} would hold the new pod template: change the template in a separate step"
@@ -134,7 +133,7 @@ def retain_claims(manager: str, stored: Object) -> Write | None:
     """
     if not deletes_claims(stored["spec"]):
         return None
-    is_ours = fields.is_set_by(stored.to_dict(), ("f:spec", f"f:{_POLICY}", "f:whenDeleted"), manager)
+    is_ours = fields.is_set_by(stored.to_dict(), ("f:spec", f"f:{RETENTION_POLICY}", "f:whenDeleted"), manager)
     body = _policy_patch(stored, "Retain", suspended=None if is_ours else "Delete")
     return Write("patch", body, "updated", "its claims must be retained while it is replaced", manager=_MANAGER)
 
@@ -156,11 +155,6 @@ def may_have_switched_to_retain(stored: Object) -> bool:
     spec = stored.to_dict()["spec"]
     is_retained = not deletes_claims(spec) and tracking.WHEN_DELETED not in stored.annotations
     return is_retained and stored.generation > 1 and bool(spec.get("volumeClaimTemplates"))
-
-
-def deletes_claims(spec: JsonView) -> bool:
-    """Return whether the spec of a StatefulSet has ``whenDeleted: Delete``."""
-    return bool(spec.get(_POLICY, {}).get("whenDeleted") == "Delete")
 
 
 def revision_key(stateful_set: ObjectKey) -> ObjectKey:
@@ -221,11 +215,12 @@ def retaining_claims(body: Json, desired_spec: Json) -> Json:
     the existing claims would be deleted too, although the user asked to keep them. So we create the StatefulSet with
     Retain. The policy Delete is restored later, after we have checked that the owner has not been deleted.
     """
-    if (policy := body["spec"].get(_POLICY, {})).get("whenDeleted") != "Delete":
+    if not deletes_claims(body["spec"]):
         return body
-    suspended = {} if "whenDeleted" in desired_spec.get(_POLICY, {}) else {tracking.WHEN_DELETED: "Delete"}
+    policy = body["spec"][RETENTION_POLICY]
+    suspended = {} if "whenDeleted" in desired_spec.get(RETENTION_POLICY, {}) else {tracking.WHEN_DELETED: "Delete"}
     metadata = body["metadata"] | {"annotations": body["metadata"]["annotations"] | suspended}
-    return body | {"metadata": metadata, "spec": body["spec"] | {_POLICY: policy | {"whenDeleted": "Retain"}}}
+    return body | {"metadata": metadata, "spec": body["spec"] | {RETENTION_POLICY: policy | {"whenDeleted": "Retain"}}}
 
 
 def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
@@ -243,7 +238,7 @@ def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
     result: Json = fields.after_apply({"metadata": metadata, "spec": predecessor["spec"]}, body, ours, theirs)
     spec, desired = dict(result.get("spec", {})), body.get("spec", {})
     if tracking.WHEN_DELETED in predecessor["metadata"].get("annotations", {}):
-        spec[_POLICY] = spec.get(_POLICY, {}) | {"whenDeleted": _when_deleted(desired, predecessor)}
+        spec[RETENTION_POLICY] = spec.get(RETENTION_POLICY, {}) | {"whenDeleted": _when_deleted(desired, predecessor)}
     # The fields copied from the old StatefulSet include the default value of rollingUpdate. If the new update strategy
     # is OnDelete, the server would reject that field.
     if desired.get("updateStrategy", {}).get("type") == "OnDelete":
@@ -309,11 +304,10 @@ def _with_identity_of(body: Json, saved: Json) -> Json:
 
 def _when_deleted(desired_spec: Json, stored: Json) -> str:
     """Return the whenDeleted policy of the manifest, or else the policy that `retain_claims` saved in an annotation."""
-    return str(
-        desired_spec.get(_POLICY, {}).get("whenDeleted", stored["metadata"]["annotations"][tracking.WHEN_DELETED])
-    )
+    saved = stored["metadata"]["annotations"][tracking.WHEN_DELETED]
+    return str(desired_spec.get(RETENTION_POLICY, {}).get("whenDeleted", saved))
 
 
 def _policy_patch(stored: Object, when_deleted: str, *, suspended: str | None) -> Json:
     metadata = {"annotations": {tracking.WHEN_DELETED: suspended}, **plan.preconditions(stored)}
-    return {"metadata": metadata, "spec": {_POLICY: {"whenDeleted": when_deleted}}}
+    return {"metadata": metadata, "spec": {RETENTION_POLICY: {"whenDeleted": when_deleted}}}
