@@ -167,7 +167,8 @@ class Operator:
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[LocalCluster]:
-    with LocalCluster(nodes=()) as cluster:
+    """A cluster without controllers, so that only the command can change the resource version."""
+    with LocalCluster(controllers=False) as cluster:
         for name in (*DRY, *REFUSED, *FAILING, *IN_PYTHON, *WITH_KUBECTL, *IN_OTHER_PROCESSES):
             cluster.client.resource("v1", "ServiceAccount").create({"metadata": {"name": name, "namespace": "default"}})
         for name, value in (("login", PASSWORD), ("api", TOKEN)):
