@@ -103,7 +103,8 @@ def _is_ready(pod: Object) -> bool:
     return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in found)
 
 
-def test_recreate_starts_nothing_before_the_old_pods_are_gone(kit: Kit, client: Client) -> None:
+def test_recreate_starts_nothing_before_the_old_pods_have_stopped(kit: Kit, client: Client) -> None:
+    """The real controller waits for the terminal phase of an old pod, but not for the removal of the pod."""
     slow = template("web:1", stop_seconds="0.3")
     deployment(kit, 2, pod=slow, strategy={"type": "Recreate"})
     wait_rolled_out(kit)
@@ -113,7 +114,7 @@ def test_recreate_starts_nothing_before_the_old_pods_are_gone(kit: Kit, client: 
     fresh: set[str] = set()
     with client.resource("v1", "Pod").watch(namespace=kit.namespace, resource_version=start.resource_version) as stream:
         for event in stream:
-            if event.type == "DELETED":
+            if event.type == "DELETED" or event.object.get("status", {}).get("phase") in ("Succeeded", "Failed"):
                 old.discard(event.object.uid)
             if event.type == "ADDED":
                 assert old == set()
