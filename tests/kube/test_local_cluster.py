@@ -1,4 +1,4 @@
-"""`--control-plane real`: our nodes on a real kube-apiserver, from Python and from each command."""
+"""`--control-plane real`: our nodes on a real kube-apiserver, from Python, `localcluster` and `run`."""
 
 import os
 import re
@@ -65,15 +65,6 @@ def test_etcd_and_process_nodes_refuse_clients_without_the_certificate(real: Loc
         with closing(connection), pytest.raises(OSError, match=r"SSL|EOF|closed|reset|pipe"):  # noqa: PT012
             connection.request("GET", "/version")
             connection.getresponse()
-
-
-@pytest.mark.kube
-@pytest.mark.usefixtures("control_plane")
-def test_the_whole_demo_passes() -> None:
-    done = subprocess.run([*PYSEDNA, "demo", REAL], stdout=subprocess.PIPE, text=True)
-    assert done.returncode == 0, done.stdout
-    assert "cluster: https://" in done.stdout
-    assert "All 11 steps passed" in done.stdout
 
 
 @pytest.mark.kube

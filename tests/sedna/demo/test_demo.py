@@ -1,4 +1,7 @@
-"""The whole story, played by the command as a user starts it, on the embedded cluster."""
+"""The whole story, played by the command as a user starts it.
+
+On the embedded cluster, `.ci/new-user` plays the story with `make demo`, as an ordinary user.
+"""
 
 import re
 import subprocess
@@ -27,10 +30,12 @@ def demo(*words: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.slow
-def test_every_step_of_the_demo_passes() -> None:
-    result = demo()
+@pytest.mark.kube
+@pytest.mark.usefixtures("control_plane")
+def test_every_step_of_the_demo_passes_on_a_real_control_plane() -> None:
+    result = demo("--control-plane=real")
     assert result.returncode == 0, result.stdout + result.stderr
+    assert "cluster: https://" in result.stdout
     table = result.stdout[result.stdout.index("step  ") :]
     assert max(map(len, result.stdout.splitlines())) <= 80
     for number, title in enumerate(STEPS, start=1):
