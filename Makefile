@@ -106,7 +106,7 @@ test-lower-bounds: .venv-lowest/.installed  ## run `make test` on Python 3.11 wi
 test-releases:  ## install, upgrade and uninstall the releases of other projects (RELEASES=folder)
 	@$(MAKE) --no-print-directory test-kube PYTEST_ARGS="-m releases --numprocesses 0 $(PYTEST_ARGS)"
 
-test-fleet:  ## roll good and bad models out to 200 simulated sites on a real control plane, and kill the manager meanwhile
+test-fleet:  ## roll good and bad models out to 200 simulated sites, and to 8 with Sedna's CRDs, on a real control plane, and kill the manager meanwhile
 	@$(MAKE) --no-print-directory test-kube PYTEST_ARGS="-m fleet --numprocesses 0 --capture no tests/sedna/fleet $(PYTEST_ARGS)"
 
 test-e2e: kube  ## install everything on a real node in QEMU, and run out of memory (as root; E2E_TRIALS=20, E2E_NODES=50)

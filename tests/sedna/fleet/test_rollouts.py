@@ -9,7 +9,6 @@ import re
 import shlex
 import subprocess
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -17,6 +16,7 @@ from pysedna.sedna.api import crds
 from pysedna.sedna.jobs.rollouts.progress import Progress
 from tests.sedna.fleet.fleet import SHARED, Fleet, running_fleet
 from tests.sedna.fleet.kubelets import MISSING_IMAGE, Change
+from tests.sedna.jobs.rollouts.fleet import crds_that_drop_our_status
 
 pytestmark = pytest.mark.kube
 
@@ -26,26 +26,11 @@ FIRST, GOOD, EXPIRED, CRASHING = (
 KEPT = "the old worker is kept"
 
 
-def crds_that_drop_our_status() -> list[Any]:
-    """Return CRDs in whose statuses a Model and a service have only the fields that Sedna's own CRDs define."""
-    kept = {
-        "Model": ("metrics", "updateTime"),
-        "JointInferenceService": ("active", "conditions", "failed", "metrics", "startTime"),
-    }
-    definitions: list[Any] = [*crds()]
-    for spec in (each["spec"] for each in definitions if each["spec"]["names"]["kind"] in kept):
-        (version,) = spec["versions"]
-        status = version["schema"]["openAPIV3Schema"]["properties"]["status"]
-        status["properties"] = {name: status["properties"][name] for name in kept[spec["names"]["kind"]]}
-        del version["additionalPrinterColumns"]
-    return definitions
-
-
 @pytest.mark.parametrize(
     ("size", "has_status"),
     [
         pytest.param(8, True, id="8 sites"),
-        pytest.param(8, False, id="8 sites with Sedna's CRDs"),
+        pytest.param(8, False, id="8 sites with Sedna's CRDs", marks=pytest.mark.fleet),
         pytest.param(200, True, id="200 sites", marks=[pytest.mark.fleet, pytest.mark.timeout(7200)]),
     ],
 )

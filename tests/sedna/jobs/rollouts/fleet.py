@@ -8,8 +8,10 @@ cache keeps the download for the pod's revision.
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from typing import Any
 
+from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import incremental_learning, joint_inference, object_tracking
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
@@ -20,11 +22,26 @@ REVISION = ("apps/v1", "ControllerRevision")
 SETUPS = [each.setup for each in (joint_inference, object_tracking, incremental_learning)]
 
 
+def crds_that_drop_our_status() -> list[Any]:
+    """Return CRDs in whose statuses a Model and a service have only the fields that Sedna's own CRDs define."""
+    kept = {
+        "Model": ("metrics", "updateTime"),
+        "JointInferenceService": ("active", "conditions", "failed", "metrics", "startTime"),
+    }
+    definitions: list[Any] = [*crds()]
+    for spec in (each["spec"] for each in definitions if each["spec"]["names"]["kind"] in kept):
+        (version,) = spec["versions"]
+        status = version["schema"]["openAPIV3Schema"]["properties"]["status"]
+        status["properties"] = {name: status["properties"][name] for name in kept[spec["names"]["kind"]]}
+        del version["additionalPrinterColumns"]
+    return definitions
+
+
 class Fleet:
     """`fewest` is the smallest number of sites that have served at any time since the start."""
 
-    def __init__(self, sites: int, **template: Any) -> None:
-        self.cluster, self.recorder = world.Cluster(), FakeRecorder()
+    def __init__(self, sites: int, *, definitions: Sequence[Any] = world.DEFINITIONS, **template: Any) -> None:
+        self.cluster, self.recorder = world.Cluster(definitions=definitions), FakeRecorder()
         self.manager = world.HandManager(self.cluster, SETUPS, recorder=self.recorder)
         self.gone, self.has_cache, self.fewest = {"expired"}, True, 0
         self._kept: dict[str, str] = {}

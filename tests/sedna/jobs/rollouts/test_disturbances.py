@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 
 import pytest
 
@@ -10,7 +11,7 @@ from pysedna.sedna.jobs.rollouts.records import STATE
 from pysedna.sedna.jobs.rollouts.waves import MAX_UNAVAILABLE, RESUME
 from pysedna.testing.convergence.process import Crash
 from tests.sedna.jobs import make, world
-from tests.sedna.jobs.rollouts.fleet import PAUSED, REVISION, STORE, Fleet, crash, models
+from tests.sedna.jobs.rollouts.fleet import PAUSED, REVISION, STORE, Fleet, crash, crds_that_drop_our_status, models
 
 pytestmark = pytest.mark.slow
 
@@ -32,6 +33,25 @@ def test_an_invalid_annotation_is_reported_and_changes_nothing(
     halted.pass_time(5)
     assert (halted.condition("Ready")["reason"], halted.rollout()) == ("InvalidAnnotation", "0/3 Halted")
     assert expected in halted.condition("Ready")["message"]
+
+
+def test_a_rollout_halts_and_resumes_across_restarts_although_the_crds_drop_our_status() -> None:
+    fleet = Fleet(3, definitions=[*map(world.accept_any_spec, crds_that_drop_our_status())])
+    fleet.ship("v2")
+    fleet.until(lambda: models(fleet) == ["v2", "v2", "v1"])
+    crash(fleet, 1)
+    fleet.pass_time(40)
+    fleet.manager.restart()
+    fleet.pass_time(60)
+    assert models(fleet) == ["v2", "v1", "v1"]
+    assert "rollout" not in (fleet.cluster.find(world.MODEL, "little") or {}).get("status", {})
+
+    # Without the Model's conditions, the user finds the command only in an Event.
+    messages = " ".join(event.message for event in fleet.recorder.events if event.kind == "Model")
+    *_, skip = re.findall(f"skip the site with `kubectl [^`]* {RESUME}=([^`]*)`", messages)
+    fleet.annotate(world.MODEL, "little", RESUME, skip)
+    fleet.pass_time(60)
+    assert (models(fleet), fleet.fewest) == (["v2", "v1", "v2"], 2)
 
 
 def test_during_a_halt_a_new_service_and_an_edited_service_get_the_last_good_model(halted: Fleet) -> None:
