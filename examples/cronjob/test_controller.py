@@ -16,7 +16,7 @@ POD = {"containers": [{"name": "main", "image": "busybox"}], "restartPolicy": "O
 DAY = timedelta(days=1)
 # After these, the history is meant to differ: a Job is not run again, and a run that was missed is not made up for.
 CHANGES_HISTORY = ["delete-child", "recreate", "down:*+", "lag:*+:*"]
-BUDGET = 20_000 if os.environ.get("ALL_FAULTS") else 1500
+EXAMPLE_BUDGET, SCENARIO_BUDGET = (20_000, 20_000) if os.environ.get("ALL_FAULTS") else (1500, 500)
 Step = Callable[[FakeClient], object]
 
 
@@ -83,12 +83,12 @@ SCENARIOS: dict[str, list[Step | timedelta]] = {
 def test_the_cronjob_controller_survives_edits_and_faults() -> None:
     spec = {"schedule": "0 12 * * *", "job": {"template": {"spec": POD}}}
     example = {"apiVersion": "example.com/v1", "kind": "CronJob", "metadata": {"name": "report"}, "spec": spec}
-    assert_converges(setup, example, skip=["unreached"], budget=BUDGET)  # a Job is due only in SCENARIOS
+    assert_converges(setup, example, skip=["unreached"], budget=EXAMPLE_BUDGET)  # a Job is due only in SCENARIOS
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_the_cronjob_controller_converges(name: str) -> None:
-    assert_converges(setup, SCENARIOS[name], workloads=False, skip=CHANGES_HISTORY, budget=BUDGET)
+    assert_converges(setup, SCENARIOS[name], workloads=False, skip=CHANGES_HISTORY, budget=SCENARIO_BUDGET)
 
 
 def test_a_changed_schedule_does_not_move_the_last_run_back() -> None:

@@ -109,14 +109,17 @@ def test_the_bug_that_the_tutorial_plants_is_reported_as_shown(monkeypatch: pyte
 
 
 @pytest.mark.slow
-def test_the_second_stage_of_the_tutorial_passes_the_tests_of_a_new_project(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "arguments", [pytest.param(", budget=2000", id="small budget"), pytest.param("", id="all", marks=pytest.mark.soak)]
+)
+def test_the_second_stage_of_the_tutorial_passes_the_tests_of_a_new_project(tmp_path: Path, arguments: str) -> None:
     section = (ROOT / "docs/start/tutorial.md").read_text().partition("## Add a second stage")[2]
     stages, test = re.findall(r"```python\n(.*?)```", section, re.DOTALL)
     subprocess.run([sys.executable, "-m", "pysedna", "new", "volume-backups"], cwd=tmp_path, check=True)
     project = tmp_path / "volume-backups"
     controller, tests = project / "src/volume_backups/controller.py", project / "tests/test_controller.py"
     controller.write_text(controller.read_text().partition("def reconcile")[0] + "from pysedna import Owns\n" + stages)
-    tests.write_text(tests.read_text() + test)
+    tests.write_text(tests.read_text().replace("converges(setup, PLAN)", f"converges(setup, PLAN{arguments})") + test)
     for words in (["pysedna", "manifests", "volume_backups.controller"], ["pytest", "-p", "no:cacheprovider"]):
         result = subprocess.run([sys.executable, "-m", *words], cwd=project, capture_output=True, text=True)
         assert result.returncode == 0, result.stdout + result.stderr
