@@ -78,8 +78,9 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     if pyfuncitem.get_closest_marker("own_process") is None or IN_OWN_PROCESS in os.environ:
         return None
     seed = pyfuncitem.config.getoption("hypothesis_seed")
+    options = ["-p", "no:cacheprovider", f"--hypothesis-seed={seed}", "-m", pyfuncitem.config.option.markexpr]
     done = subprocess.run(
-        [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", f"--hypothesis-seed={seed}", pyfuncitem.nodeid],
+        [sys.executable, "-m", "pytest", *options, pyfuncitem.nodeid],
         cwd=pyfuncitem.config.rootpath,
         env={**os.environ, IN_OWN_PROCESS: "1", "PYTEST_ADDOPTS": ""},
         capture_output=True,

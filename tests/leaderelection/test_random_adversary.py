@@ -197,14 +197,10 @@ def elections(seeds: range, config: Config) -> tuple[int, list[str]]:
     return terms, overlaps
 
 
-@pytest.mark.timeout(600)
+@pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     "seeds",
-    [
-        range(200),
-        pytest.param(range(200, 1_500), marks=pytest.mark.slow),
-        pytest.param(range(1_500, 5_000), marks=pytest.mark.soak),
-    ],
+    [range(200), pytest.param(range(200, 5_000), marks=pytest.mark.soak)],
     ids=str,
 )
 def test_no_fault_gives_two_leaders(seeds: range) -> None:

@@ -16,7 +16,7 @@ from pysedna.sedna.edge.objects import edge_object
 from pysedna.sedna.testing.local_controller import LocalController
 from tests.sedna.edge.running_edge import StartEdge
 
-NODES, JOBS, CHURN = 200, 1000, 60.0
+NODES, JOBS = 200, 1000
 
 
 def job(number: int, version: int) -> Object:
@@ -34,7 +34,10 @@ def job(number: int, version: int) -> Object:
 @pytest.mark.slow
 @pytest.mark.own_process
 @pytest.mark.timeout(600)
-def test_200_nodes_with_1000_jobs_converge_after_a_minute_of_changes_and_disconnects(start_edge: StartEdge) -> None:
+@pytest.mark.parametrize("disconnects", [50, pytest.param(300, marks=pytest.mark.soak)])
+def test_200_nodes_with_1000_jobs_converge_after_changes_and_disconnects(
+    start_edge: StartEdge, disconnects: int
+) -> None:
     edge, dice = start_edge(), random.Random(0)
     nodes = [LocalController(edge.url, f"edge-{number}") for number in range(NODES)]
     wanted: dict[int, tuple[str, int]] = {}
@@ -62,12 +65,12 @@ def test_200_nodes_with_1000_jobs_converge_after_a_minute_of_changes_and_disconn
         running = [asyncio.create_task(node.run()) for node in nodes]
         for number in range(JOBS):
             change(number)
-        end = time.monotonic() + CHURN
-        while time.monotonic() < end:
+        for _ in range(disconnects):
             dice.choice(nodes).cut(restart=dice.random() < 0.5)
             for _ in range(5):
                 change(dice.randrange(JOBS))
             await asyncio.sleep(0.2)
+        end = time.monotonic()
         while not right():
             assert not [task for task in running if task.done()], "a local controller has crashed"
             await asyncio.sleep(0.1)
