@@ -24,6 +24,44 @@ for package in sys.argv[1:]:
     except MissingExtraError:
         print(package)
 """
+WITH_TESTING = """
+for package in "hypothesis jsonpatch jsonschema pytest re2 time_machine".split():
+    del sys.modules[package]
+
+from typing import Annotated
+from unittest.mock import Mock
+import msgspec
+import pysedna.pytest_plugin
+from pysedna import CustomResource, Manager, Status, crd, rule
+from pysedna.admission import Certificate, serve_webhooks
+from pysedna.testing import FakeClient, assert_converges, reconcile_once
+
+class Spec(msgspec.Struct):
+    text: Annotated[str, msgspec.Meta(pattern="^[a-z]+$")]
+
+class Note(CustomResource):
+    api_version = "example.com/v1"
+    spec: Spec
+    status: Status
+
+class Ruled(CustomResource):
+    api_version = "example.com/v1"
+    spec: Annotated[Spec, rule("self.text != 'x'", "must not be x")]
+
+def reconcile(note, context):
+    context.apply_children([{"apiVersion": "v1", "kind": "ConfigMap", "data": {"text": note.spec.text}}])
+
+def setup(manager):
+    manager.reconciler(Note, reconcile, owns=[("v1", "ConfigMap")])
+"""
+UNIT_TEST = """
+note = {"apiVersion": "example.com/v1", "kind": "Note", "metadata": {"name": "a", "namespace": "default"}}
+note["spec"] = {"text": "x"}
+client = FakeClient(kinds=[crd(Note)])
+reconcile_once(setup, client, client.resource(Note).create(note).key)
+assert client.stored("v1", "ConfigMap")
+assert_converges(setup, [lambda client: client.resource(Note).create(note)], kinds=[crd(Note)])
+"""
 
 
 def run_without_extras(code: str, arguments: list[str], home: Path) -> subprocess.CompletedProcess[str]:
@@ -76,7 +114,7 @@ def test_a_package_can_be_imported_or_names_its_extra(tmp_path: Path) -> None:
 
 def test_only_the_fake_client_of_the_test_tools_needs_an_extra(tmp_path: Path) -> None:
     result = run_without_extras("from pysedna.testing import ControlPlane, FakeRecorder, FakeClient", [], tmp_path)
-    assert re.search(r"FakeClient needs \w+: run pip install '.\[localcluster]'", result.stderr.splitlines()[-1])
+    assert re.search(r"FakeClient needs \w+: run pip install '.\[testing]'", result.stderr.splitlines()[-1])
 
 
 def test_a_missing_module_of_our_own_is_not_blamed_on_an_extra() -> None:
@@ -87,3 +125,29 @@ def test_a_missing_module_of_our_own_is_not_blamed_on_an_extra() -> None:
 def test_only_the_state_machine_of_the_queue_tools_needs_hypothesis(tmp_path: Path) -> None:
     result = run_without_extras("from workqueue.testing import FakeClock, QueueAdapter, queue_machine", [], tmp_path)
     assert result.stderr.endswith("queue_machine needs hypothesis: run pip install hypothesis\n")
+
+
+def test_a_unit_test_needs_only_the_extra_testing(tmp_path: Path) -> None:
+    result = run_without_extras(WITH_TESTING + UNIT_TEST, [], tmp_path)
+    assert result.returncode == 0, result.stderr
+
+
+@pytest.mark.parametrize(
+    ("code", "extra"),
+    [
+        ("FakeClient(kinds=[crd(Ruled)])", "localcluster"),
+        (
+            "FakeClient().resource('apiextensions.k8s.io/v1', 'CustomResourceDefinition').create(crd(Ruled))",
+            "localcluster",
+        ),
+        ("del sys.modules['aiohttp']; from pysedna.testing import LocalCluster", "localcluster"),
+        (
+            "serve_webhooks(Manager(FakeClient(), name='a'), Mock(Certificate)).__enter__()",
+            "webhook",
+        ),
+    ],
+    ids=["a kind with a rule", "a new CRD with a rule", "a cluster without CEL", "a webhook"],
+)
+def test_what_the_extra_testing_lacks_names_its_extra(code: str, extra: str, tmp_path: Path) -> None:
+    error = run_without_extras(WITH_TESTING + code, [], tmp_path).stderr.splitlines()[-1]
+    assert re.search(rf"MissingExtraError: .* run pip install '.\[{extra}]'", error)

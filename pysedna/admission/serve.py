@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from typing import TYPE_CHECKING
 
 from informers.support import checked
 from pysedna.admission.certificate import Certificate
 from pysedna.admission.functions import handler
 from pysedna.admission.review import Handler
-from pysedna.admission.server import AdmissionServer
 from pysedna.controller import ControllerError, Manager
+
+if TYPE_CHECKING:
+    from pysedna.admission.server import AdmissionServer
 
 
 @checked
@@ -40,6 +43,9 @@ def server_for(
     manager: Manager, certificate: Certificate, address: str, extra: Mapping[str, Handler] | None = None
 ) -> AdmissionServer:
     """Return a server, not yet started, for the webhooks of `manager` and the `extra` handlers."""
+    # A FakeClient uses the types of this package, but has no HTTP server. So aiohttp is imported only here.
+    from pysedna.admission.server import AdmissionServer
+
     runtime = manager.runtime
     handlers = {webhook.path: handler(webhook, runtime.values) for webhook in manager.webhooks()}
     handlers |= extra or {}

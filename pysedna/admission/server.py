@@ -12,9 +12,8 @@ from functools import partial
 from queue import SimpleQueue
 from types import TracebackType
 
-from aiohttp import web
-
 from informers.redaction import redact_record
+from informers.support import needs_extra
 from pysedna.admission.certificate import Certificate
 from pysedna.admission.conversion import review_conversion
 from pysedna.admission.metrics import AdmissionMetrics, CollectorRegistry
@@ -22,8 +21,12 @@ from pysedna.admission.review import Handler, Request, decode, decode_uid, deny,
 from pysedna.controller.webhooks.conversion import CONVERSION_PATH, Conversion
 from pysedna.serving.addresses import parse_address
 from pysedna.serving.connections import Limits
-from pysedna.serving.http import HttpServer, activate, text_error
 from pysedna.serving.json_size import check_decoded_size, decoded_size
+
+with needs_extra("webhook", "a webhook"):
+    from aiohttp import web
+
+    from pysedna.serving.http import HttpServer, activate, text_error
 
 # A review contains the old and the new object, and the API server accepts requests of up to 3 MiB. So the limit for a
 # request body has to be above 6 MiB.

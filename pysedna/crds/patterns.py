@@ -4,7 +4,7 @@ A field's pattern is checked twice: by the API server, and by the Python decoder
 different regex dialects. For example, the class of digits has only ASCII digits in RE2, but all Unicode digits in the
 decoder. Every value that the API server accepts must also pass the decoder, or a stored object could not be decoded.
 
-google-re2 is imported on first use. It is an optional dependency in the extra `localcluster`, because it has no wheels
+google-re2 is imported on first use. It is an optional dependency in the extra `testing`, because it has no wheels
 for musl and free-threaded Python. Without google-re2, `crd` performs fewer checks but generates the same CRD.
 """
 

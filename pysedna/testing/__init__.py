@@ -35,20 +35,21 @@ if TYPE_CHECKING:
     from pysedna.testing.cluster import LocalCluster, ProcessOptions
     from pysedna.testing.fake.client import Action, FakeClient
 else:
-    # These names are imported on first use, because they need the extra "localcluster". pytest imports this package in
-    # every project that has pysedna installed, so the import must also succeed without that extra.
+    # These names are imported on first use, because they need an extra. The pytest plugin imports this package, so
+    # the import must also succeed without extras.
     _ON_FIRST_USE = {
-        "Action": "pysedna.testing.fake.client",
-        "FakeClient": "pysedna.testing.fake.client",
-        "LocalCluster": "pysedna.testing.cluster",
-        "ProcessOptions": "pysedna.testing.cluster",
+        "Action": ("pysedna.testing.fake.client", "testing"),
+        "FakeClient": ("pysedna.testing.fake.client", "testing"),
+        "LocalCluster": ("pysedna.testing.cluster", "localcluster"),
+        "ProcessOptions": ("pysedna.testing.cluster", "localcluster"),
     }
 
     def __getattr__(name: str) -> object:
         if name not in _ON_FIRST_USE:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        with needs_extra("localcluster", name):
-            return getattr(import_module(_ON_FIRST_USE[name]), name)
+        module, extra = _ON_FIRST_USE[name]
+        with needs_extra(extra, name):
+            return getattr(import_module(module), name)
 
     def __dir__() -> list[str]:
         return [*globals(), *_ON_FIRST_USE]

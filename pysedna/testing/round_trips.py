@@ -47,7 +47,7 @@ def assert_round_trips(
         object satisfies the validation rules
     """
     __tracebackhide__ = True
-    with needs_extra("localcluster", "assert_round_trips"):
+    with needs_extra("testing", "assert_round_trips"):
         import hypothesis  # noqa: F401
 
         from pysedna.testing.fake.client import FakeClient

@@ -114,7 +114,7 @@ def assert_converges(
         that does not exist, or if the outside system is not reset between runs.
     """
     __tracebackhide__ = True
-    with needs_extra("localcluster", "assert_converges"):
+    with needs_extra("testing", "assert_converges"):
         from pysedna.testing.convergence.search import Search
         from pysedna.testing.convergence.simulation import idle_manager, with_watched_kinds
     steps = scenario if isinstance(scenario, list | tuple) else None

@@ -1,19 +1,20 @@
-"""Compiles and evaluates CEL expressions, for the rules of custom resources and the match conditions of webhooks."""
+"""Compiles and evaluates CEL expressions, for the rules of custom resources and the match conditions of webhooks.
+
+The CEL engine is large, and the extra `testing` does not include it. So the engine is imported on first use.
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from functools import lru_cache
+from collections.abc import Callable, Mapping
+from functools import cached_property, lru_cache
 from typing import Any
 
-from cel_expr_python import cel
-from cel_expr_python.ext import ext_lists, ext_optional, ext_strings
-
+from informers.support import needs_extra
 from pysedna.testing.apiserver.store.failures import UNSUPPORTED
 
-BOOL, STRING = cel.Type.BOOL, cel.Type.STRING
-UNKNOWN = cel.Type.DYN
+BOOL, STRING = "BOOL", "STRING"
+UNKNOWN = "DYN"
 """The type of an expression whose type is not known at compile time, such as a field access."""
 # Matches the errors about CEL functions that we lack, because they belong to Kubernetes' libraries or to an extension.
 _MISSING_LIBRARY = re.compile(
@@ -22,6 +23,12 @@ _MISSING_LIBRARY = re.compile(
     "|all|exists|existsOne|exists_one|transformList|transformMap|transformMapEntry)'"  # the two-variable macros
     "|no matching overload for '(indexOf|lastIndexOf)'"  # the overloads for lists
 )
+
+
+def require_engine() -> None:
+    """Raise MissingExtraError if the CEL engine is not installed."""
+    with needs_extra("localcluster", "a CEL rule or match condition"):
+        import cel_expr_python  # noqa: F401
 
 
 def unsupported_function(error: Exception) -> str:
@@ -40,31 +47,39 @@ class Expressions:
     """
 
     def __init__(self, *variables: str) -> None:
+        self._variables = variables
+
+    @cached_property
+    def _compiled(self) -> Callable[[str], Any]:
+        require_engine()
+        from cel_expr_python import cel
+        from cel_expr_python.ext import ext_lists, ext_optional, ext_strings
+
         environment = cel.NewEnv(
-            variables=dict.fromkeys(variables, cel.Type.DYN),
+            variables=dict.fromkeys(self._variables, cel.Type.DYN),
             extensions=[ext_lists.ExtLists(), ext_optional.ExtOptional(), ext_strings.ExtStrings()],
         )
-        self._compiled = lru_cache(maxsize=1000)(environment.compile)
+        return lru_cache(maxsize=1000)(environment.compile)
 
-    def compile_error(self, expression: str, *types: cel.Type, skippable: bool = False) -> str:
+    def compile_error(self, expression: str, *types: str, skippable: bool = False) -> str:
         """Return an error message if an expression does not compile or its result type is not in `types`, else "".
 
         A real API server has some CEL functions that we lack. An expression that calls such a function is reported as
         an error, unless `skippable` is set.
         """
         try:
-            found = self._compiled(expression).return_type()
+            found = self._compiled(expression).return_type().name()
         except RuntimeError as error:
             if function := unsupported_function(error):
                 return "" if skippable else f"the function {function!r} is {UNSUPPORTED}"
             return f"compilation failed: {error}"
         if found in types:
             return ""
-        return f"must evaluate to {types[0].name().lower()}, not {found.name().lower()}"
+        return f"must evaluate to {types[0].lower()}, not {found.lower()}"
 
     def evaluate(self, expression: str, variables: Mapping[str, Any]) -> object:
         """Return the value of an expression. Raises RuntimeError if evaluation fails, as for a missing field."""
         result = self._compiled(expression).eval(data=variables)
-        if result.type() == cel.Type.ERROR:
+        if result.type().name() == "ERROR":
             raise RuntimeError(result.value())
         return result.value()
