@@ -153,9 +153,10 @@ def test_each_name_of_a_front_door_resolves(door: str) -> None:
     assert not hasattr(sys.modules[door], "Missing")
 
 
-def test_importing_pysedna_loads_no_other_module() -> None:
+def test_importing_pysedna_loads_only_its_check_for_hidden_packages() -> None:
     code = "import importlib, sys, typing; before = {*sys.modules}; import pysedna; print(*sys.modules.keys() - before)"
-    assert subprocess.check_output([sys.executable, "-c", code], text=True).split() == ["pysedna"]
+    loaded = subprocess.check_output([sys.executable, "-c", code], text=True).split()
+    assert set(loaded) - {"pysedna.hiding"} == {"pysedna"}
 
 
 @pytest.mark.parametrize(
