@@ -14,6 +14,11 @@ objects and notifies handlers of changes. Errors are in `informers.errors`, test
         print(namespaces.lister.get("default").name)  # reads the cache, not the server
 """
 
+# ruff: noqa: E402 - the check has to run before the imports that would fail
+from informers.hiding import check_not_hidden
+
+check_not_hidden("workqueue")
+
 from informers.cache.backoff import BackoffConfig
 from informers.cache.delta_fifo import Delta, DeltaFIFO, Deltas, DeltaType, Tombstone
 from informers.cache.event import Event, EventType, Reason
@@ -84,6 +89,8 @@ from informers.rest.resource import Resource
 from informers.rest.retry import retry_on_conflict
 from informers.transport.impersonation import Impersonation
 from informers.transport.transport import RequestTrace
+
+_MARKER = "This package is part of the distribution pysedna."  # see pysedna/hiding.py
 
 __all__ = [
     "AlreadyExistsError",

@@ -21,7 +21,12 @@ With a `ShardElector`, all replicas work at the same time, each on its own share
     elector.run(threading.Event())  # returns when work returns
 """
 
+# ruff: noqa: E402 - the check has to run before the imports that would fail
 from __future__ import annotations
+
+from leaderelection.hiding import check_not_hidden
+
+check_not_hidden("workqueue", "informers")
 
 from leaderelection.caches import Cache
 from leaderelection.config import Config
@@ -45,6 +50,8 @@ from leaderelection.leadership import ElectionEvent, ElectionEventType, Leadersh
 from leaderelection.lock import Changes, LeaseLock, Lock, MemoryLock, PatchableLock, WatchableLock
 from leaderelection.shard_elector import Assignment, ShardElector
 from leaderelection.shards import BUCKETS, Ability, bucket_of
+
+_MARKER = "This package is part of the distribution pysedna."  # see pysedna/hiding.py
 
 __all__ = [
     "BUCKETS",

@@ -8,6 +8,10 @@ so that the command line starts quickly.
 from importlib import import_module
 from typing import TYPE_CHECKING
 
+from pysedna.hiding import check_not_hidden
+
+check_not_hidden("workqueue", "informers", "leaderelection")
+
 if TYPE_CHECKING:
     from informers import (
         AlreadyExistsError,

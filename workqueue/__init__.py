@@ -40,6 +40,8 @@ from workqueue.rate_limiters import (
 if TYPE_CHECKING:
     from workqueue.aio import AsyncWorkQueue
 
+_MARKER = "This package is part of the distribution pysedna."  # see pysedna/hiding.py
+
 __all__ = [
     "AsyncWorkQueue",
     "BucketRateLimiter",

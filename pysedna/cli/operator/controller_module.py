@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING
 import click
 
 from pysedna.cli.common import Failure
+from pysedna.hiding import check_not_hidden
 
 if TYPE_CHECKING:
     from pysedna.controller import Manager
@@ -125,6 +126,10 @@ class ControllerModule:
 def _add_to_path(directory: Path) -> None:
     if sys.path[:1] != [str(directory)]:
         sys.path.insert(0, str(directory))
+    try:
+        check_not_hidden("workqueue", "informers", "leaderelection")
+    except ImportError as error:
+        raise Failure(str(error)) from None
 
 
 def _import_module(name: str) -> ModuleType:
