@@ -38,6 +38,7 @@ RECEIVERS = {
     "ShardElector": ["leaderelection:LeaderElector.__init__"],
     "TaskContext": ["pysedna:Context.__init__"],
 }
+PRIVATE_FIELDS = {"Watch.observers"}  # only the library sets these fields
 LINE_LENGTH = 76  # a longer signature gets one line per parameter
 
 
@@ -241,7 +242,8 @@ def class_parameters(cls):
     # The constructor of a dataclass, a struct or a named tuple takes its fields.
     if not issubclass(cls, BaseException) and (fields := annotated_fields(cls)):
         for name, parameter in inspect.signature(cls).parameters.items():
-            if not name.startswith("_"):
+            is_private = f"{cls.__name__}.{name}" in PRIVATE_FIELDS
+            if not (is_private or name.startswith("_")):
                 module, node = fields[name]
                 yield rewrite(parameter, module, node.annotation, node.value)
 

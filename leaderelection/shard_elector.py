@@ -35,7 +35,10 @@ _SPREAD = 0.2  # a replica delays an early write by a random time of up to this 
 
 @dataclass(frozen=True, slots=True)
 class Assignment:
-    """A change in the set of buckets (groups of object keys, see `bucket_of`) that this replica works on."""
+    """A change in the set of buckets (groups of object keys, see `bucket_of`) that this replica works on.
+
+    This class is **provisional**.
+    """
 
     gained: frozenset[int]
     """The buckets that this replica has gained. Bring your caches up to date before you work on these buckets."""
@@ -51,6 +54,8 @@ class Assignment:
 
 class ShardElector(LeaderElector):
     """Divides the buckets of keys (see `bucket_of`) equally among all replicas that use the same lock.
+
+    This class is **provisional**.
 
     `run` makes this replica a member of the group, and then calls the worker, `on_started_leading`. So the worker runs
     on *every* replica. A replica renews all its buckets together, so they share the deadline of the worker's

@@ -81,6 +81,8 @@ _ALL = frozenset(range(LEADER + 1))
 def bucket_of(key: KeyLike) -> int:
     """Return the bucket of a key, from 0 to 127. The result is the same in every process and every library version.
 
+    This function is **provisional**.
+
     The bucket is the first byte of the key's SHA-256 hash, modulo 128. So similar names get unrelated buckets.
 
     :param key: an `informers.ObjectKey`, an object, or any text, such as "namespace/name"
@@ -90,6 +92,8 @@ def bucket_of(key: KeyLike) -> int:
 
 class Ability(enum.IntEnum):
     """How much of its work a replica can do.
+
+    This class is **provisional**.
 
     Only the replicas that announce the highest ability in the group get buckets, and only they can become the leader.
     """

@@ -14,7 +14,7 @@ from typing import Any, get_args, is_typeddict
 import pytest
 
 from pysedna.testing import LocalCluster
-from tests.test_docstrings import PACKAGES, exports, is_ours
+from tests.test_docstrings import PACKAGES, callables, exports, is_ours
 
 ROOT = Path(__file__).parent.parent
 REFERENCE = "".join(page.read_text() for page in sorted((ROOT / "docs/reference").glob("*.rst")))
@@ -179,3 +179,24 @@ def test_the_first_example_of_a_package_runs_and_imports_no_other(
 
 def test_the_first_page_of_the_reference_lists_each_name_of_pysedna() -> None:
     assert exports("pysedna").keys() - words((ROOT / "docs/reference/pysedna.rst").read_text()) == set()
+
+
+def marked_as_provisional() -> Iterator[str]:
+    """Yield each module, name and option whose docstring or entry in the reference has the marker."""
+    texts = re.findall(r"^\.\. \w+:: (\w+)\n((?:\n| .*\n)*)", REFERENCE, re.MULTILINE)
+    for module in PUBLIC_MODULES:
+        texts.append((module, import_module(module).__doc__))
+        texts += [(name, value.__doc__ or "") for name, value in exports(module).items() if inspect.isclass(value)]
+        # A subclass repeats the methods of its base class, so use the name under which a method is defined.
+        texts += [(method.__qualname__ if "." in name else name, text) for name, method, text in callables(module)]
+    for name, text in texts:
+        description, *options = inspect.cleandoc(text).split("\n:param ")
+        if "**provisional**" in description:
+            yield name
+        yield from (f"{name}({option.partition(':')[0]}=)" for option in options if "**provisional**" in option)
+
+
+def test_the_page_on_compatibility_lists_exactly_the_names_that_are_marked_as_provisional() -> None:
+    section = (ROOT / "docs/reference/compatibility.md").read_text().split("### Provisional names")[1].split("\n#")[0]
+    last_column = " ".join(re.findall(r"([^|]*)\|$", section, re.MULTILINE))
+    assert set(re.findall(r"`(.+?)`", last_column)) == set(marked_as_provisional())

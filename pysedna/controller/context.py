@@ -293,8 +293,8 @@ class Context:
             depend on the result of this call. The last call must have ``prune=True``. If the reconcile ends before
             that call, nothing is pruned
         :param check: if False, a failed write is listed in `Children.failed_writes` instead of being raised. The write
-            is retried after 1 s, and the delay then doubles up to one minute. If the owner's spec changes, the write
-            is retried at once. Other watch events do not shorten the delay
+            is retried after 1 s, and the delay then doubles up to one minute. If the owner's spec changes, the write is
+            retried at once. Other watch events do not shorten the delay. This option is **provisional**
         :raises OwnershipConflict: an object with the name of a child exists and does not belong to the owner
         :raises Cancelled: you read a child, edited it and passed it to this method, but the child has changed on the
             server since you read it
@@ -315,7 +315,8 @@ class Context:
 
         :param stages: the children, as for `apply_children`. The stages are iterated on another thread
         :param prune: pass False if this reconcile will apply more children in another call
-        :param check: if False, a failed write is listed in `Children.failed_writes` instead of being raised
+        :param check: if False, a failed write is listed in `Children.failed_writes` instead of being raised. This
+            option is **provisional**
         """
         return self._on_thread("apply_children_async", lambda: self.apply_children(*stages, prune=prune, check=check))
 
@@ -336,6 +337,8 @@ class Context:
     @checked
     def update_status(self, update: Callable[[Any], None]) -> bool:
         """Change the status with a function, write it immediately, and return whether anything was written.
+
+        This method is **provisional**.
 
         Use this method for a status that cannot be merged with the writes of other clients, such as the state of a
         state machine. Unlike other status changes, this write triggers another reconcile. The call blocks.

@@ -69,7 +69,7 @@ class RunOptions(ManagerOptions):
 @click.option(
     "--sharded",
     is_flag=True,
-    help="Divide the objects among all replicas. Controllers must not share memory between objects.",
+    help="Divide the objects among all replicas. Controllers must not share memory between objects. Provisional.",
 )
 @click.option(
     "--webhooks/--no-webhooks",

@@ -251,6 +251,8 @@ class Controller:
     def register(self, watch: Watch, informer: SharedInformer, backlog: Backlog | None = None) -> Registration:
         """Begin to queue keys for the events of one of the controller's watches. Called by `run`.
 
+        This method is private to the library.
+
         :param watch: maps the events to keys
         :param informer: delivers the events
         :param backlog: if given, it holds back the low-priority keys of initial events while the controller starts
@@ -260,6 +262,8 @@ class Controller:
 
     def tick(self) -> None:
         """Queue the keys whose resync is due. Called periodically by `run`.
+
+        This method is private to the library.
 
         If the server has stopped serving an optional kind, queue all keys.
         """
@@ -278,6 +282,8 @@ class Controller:
     def take_over(self, buckets: frozenset[int]) -> None:
         """Take over buckets (shards of keys) that were newly assigned to this replica. Called by the manager.
 
+        This method is private to the library.
+
         The keys in these buckets are queued as soon as the caches are up to date.
 
         :param buckets: the numbers of the gained buckets, see `leaderelection.bucket_of`
@@ -287,6 +293,8 @@ class Controller:
 
     def hand_over(self) -> set[ObjectKey]:
         """Forget the keys that move to another replica. Called by the manager.
+
+        This method is private to the library.
 
         Return those of the moving keys that still have a running reconcile or task.
         """

@@ -91,7 +91,8 @@ class Owns(CacheOptions):
         ``helm.sh/resource-policy: keep``
     :param strict: if True, a manifest is rejected if it has an unknown field, a duplicate port or a duplicate
         environment variable. Server-side apply rejects such a manifest too. If False, a new child is created despite
-        such a mistake, but applying the faulty manifest to an existing child still fails
+        such a mistake, but applying the faulty manifest to an existing child still fails. This option is
+        **provisional**
     :param ready: a readiness check to use instead of `readiness`. It takes a child (a model if `kind` is a class), and
         returns a bool or a `Readiness`
     :raises ValueError: the options contradict each other
@@ -133,13 +134,13 @@ class Watch(CacheOptions):
     :param map: a function that returns the keys to reconcile for an object. For an update, it is called with both the
         old and the new state. You can also pass the result of `named_by`, or `every_object`
     :param predicates: filter the events. An event must pass all of them
-    :param observers: functions that are called with every event, before the predicates. Use them to save information
-        that will be gone from the cache by the time the reconcile runs
     """
 
     kind: Kind
     map: Map | NamedBy
     predicates: Sequence[Predicate] = ()
+    # Private. These functions are called with every event, before the predicates. The library uses them to save
+    # information that will be gone from the cache by the time the reconcile runs.
     observers: Sequence[Callable[[Event], None]] = ()
 
 

@@ -55,7 +55,7 @@ class LeaderElection:
     :param sharded: if True, every replica reconciles its own share of the keys. Two keys may then be reconciled in
         different processes, so controllers must not share in-memory state between keys. Runnables that need leadership
         still run on only one replica. If sharded and unsharded replicas use the same Lease, the two groups take turns
-        and never work at the same time
+        and never work at the same time. This option is **provisional**
     """
 
     lock: KeyLike

@@ -39,7 +39,10 @@ _LIMITS = Limits(connections=256, buffered_bytes=8 << 20, request_seconds=5.0, g
 @checked
 @dataclass(frozen=True, slots=True)
 class Response:
-    """An HTTP response."""
+    """An HTTP response.
+
+    This class is **provisional**.
+    """
 
     status: int
     body: bytes

@@ -242,16 +242,17 @@ class Manager(Declarations):
             already exists and has no other owner, the existing object is adopted. An object that already has an owner
             reference to the reconciled object counts as a child even before it is declared. With adoption, all objects
             of the kinds in `owns` are cached. The value "controlled" adopts only objects whose controller reference
-            points to the reconciled object
+            points to the reconciled object. That value is **provisional**
         :param former_finalizers: the finalizers of an earlier operator, which are treated like this reconciler's own
         :param report_status: if False, the library adds nothing to the status. Use this if the status belongs to
-            another program or follows its own conventions
-        :param forget: called instead of `reconcile` with the key of an object that is gone, has left the cache or
-            moves to another replica. Use this function to drop the state that this process holds for the object. The
-            function needs no finalizer, and may be called with the key of an object that never existed
+            another program or follows its own conventions. This option is **provisional**
+        :param forget: called instead of `reconcile` with the key of an object that is gone, has left the cache or moves
+            to another replica. Use this function to drop the state that this process holds for the object. The function
+            needs no finalizer, and may be called with the key of an object that never existed. This option is
+            **provisional**
         :param while_paused: called instead of `reconcile` while the object has the annotation ``pysedna.io/paused``,
             see `is_paused`. Use it to report the pause yourself if your status has its own conventions. The function
-            should change nothing but the status
+            should change nothing but the status. This option is **provisional**
         :param watches: see `controller`
         :param predicates: see `controller`
         :param cache: see `controller`
@@ -323,7 +324,8 @@ class Manager(Declarations):
             changes or the reconcile fails
         :param event_delay: returns how many seconds to wait after an event before its key is reconciled, so that one
             reconcile handles several events. If several events ask for different delays of one key, the key is
-            reconciled when the earliest delay ends. The function runs in the event handler, so it must be fast
+            reconciled when the earliest delay ends. The function runs in the event handler, so it must be fast. This
+            option is **provisional**
         :param needs_leadership: if False, the controller runs on every replica and reconciles all keys, even if the
             manager is sharded
         :raises DuplicateName: another controller has this name
@@ -511,6 +513,8 @@ class Manager(Declarations):
     def add_page(self, path: str, page: Page) -> None:
         """Serve `page` under `path` on the same port as /healthz, on every replica, even before the caches have synced.
 
+        This method is **provisional**.
+
         :param path: the URL path, which must begin with a slash
         :param page: takes the headers of a GET request and returns the response; called on an HTTP thread
         :raises ValueError: `path` does not begin with a slash
@@ -525,7 +529,10 @@ class Manager(Declarations):
             return [*self._controllers.values()]
 
     def recent_events(self) -> list[tuple[float, EventRecord]]:
-        """Return the last 200 events that this manager's recorders reported, with their Unix times, oldest first."""
+        """Return the last 200 events that this manager's recorders reported, with their Unix times, oldest first.
+
+        This method is **provisional**.
+        """
         return self._lifecycle.events.recent()
 
     @property
@@ -535,6 +542,8 @@ class Manager(Declarations):
 
     def leader(self) -> tuple[str, float | None]:
         """Return the identity of the last observed leader, and the Unix time at which it became the leader.
+
+        This method is **provisional**.
 
         This sends no request. The identity is empty if there is no leader. Without leader election, the result is this
         manager's own identity and None.

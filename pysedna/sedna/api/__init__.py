@@ -1,5 +1,7 @@
 """Python types for the Sedna resources, and their CustomResourceDefinitions.
 
+This package is **provisional**.
+
 `crds()` returns the definitions to install. `KINDS` maps the name of each kind to its type. To parse an object, call
 `from_dict` on its type, such as `FederatedLearningJob`.
 """

@@ -1,5 +1,7 @@
 """The message layer between the manager and the local controllers on edge nodes.
 
+This package is **provisional**.
+
 A local controller is Sedna's agent on an edge node. Job controllers use `EdgeSink` to declare which objects each local
 controller should have.
 """

@@ -1,5 +1,7 @@
 """The Sedna controllers. Each kind of job has one module that lists its workers. All other code is shared.
 
+This package is **provisional**.
+
 The subpackage `children` builds a job's children (pods, Deployments and Services) from the list of its workers. The
 subpackage `reconcile` decides which children should exist now, passes them to `apply_children`, and reports the status.
 

@@ -67,7 +67,8 @@ _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CER
 @click.option(
     "--sharded",
     is_flag=True,
-    help="Divide the objects among all replicas. There is one replica until you add more with kubectl scale.",
+    help="Divide the objects among all replicas. There is one replica until you add more with kubectl scale. "
+    "Provisional.",
 )
 @click.option(
     "--tls-secret",
