@@ -2,6 +2,10 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: websites.example.com
+  annotations:  # deleting a CRD deletes all its objects, so Helm, Flux and Argo CD must never delete it
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
+    argocd.argoproj.io/sync-options: Delete=false,Prune=false
 spec:
   group: example.com
   scope: Namespaced

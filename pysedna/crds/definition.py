@@ -12,6 +12,7 @@ import msgspec
 from informers import Json
 from informers.objects import plural_of
 from informers.support import brief_repr, checked
+from pysedna.crds.keep import with_keep_annotations
 from pysedna.crds.structural import PRESERVE, json_schema, to_structural, unobserved_status
 
 _ROOT = {"apiVersion": "string", "kind": "string", "metadata": "object"}
@@ -59,13 +60,16 @@ def crd(
     Class docstrings and the docstrings below fields become descriptions in the schema. If the definition would be too
     large for `kubectl apply`, as can happen with a pod template, the most deeply nested descriptions are left out.
 
+    Deleting a CRD deletes all its objects. So the result has the annotations that keep Helm, Flux and Argo CD from
+    deleting it. `Context.apply_children` obeys these annotations too.
+
     >>> import msgspec
     >>> class BackupSpec(msgspec.Struct):
     ...     schedule: str
     >>> class Backup(msgspec.Struct):
     ...     spec: BackupSpec
-    >>> crd(Backup, "example.com/v1", columns={"Schedule": ".spec.schedule"})["metadata"]
-    {'name': 'backups.example.com'}
+    >>> crd(Backup, "example.com/v1", columns={"Schedule": ".spec.schedule"})["metadata"]["name"]
+    'backups.example.com'
 
     :param type_: a `CustomResource`, struct, dataclass or pydantic model that has the fields of the kind, such as
         `spec`. The name of the class is the name of the kind, unless the class has an attribute `kind`. If the class
@@ -135,12 +139,8 @@ def crd(
     for other in versions:
         _add_version(spec, _definition_of(other, shared))
     _shorten([version["schema"]["openAPIV3Schema"] for version in spec["versions"]])
-    return {
-        "apiVersion": "apiextensions.k8s.io/v1",
-        "kind": "CustomResourceDefinition",
-        "metadata": {"name": f"{plural}.{group}"},
-        "spec": spec,
-    }
+    head = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}
+    return with_keep_annotations({**head, "metadata": {"name": f"{plural}.{group}"}, "spec": spec})
 
 
 @checked
