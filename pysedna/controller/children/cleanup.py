@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
-from informers import Json, Object
-from pysedna.controller.children import fields, propagation, tracking
+from informers import ApiError, Json, Object
+from pysedna.controller.children import fields, plan, propagation, tracking
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.deleter import Deleter
 from pysedna.controller.children.ending import Ending, plan_cleanup, to_finalize
@@ -74,15 +75,25 @@ class Cleanup:
                 stored[child] = Stored(obj, self._engine.kinds[kind].owns)
         children = [*stored.values()]
         self._deleter.update_references(children, children)
-        plan = plan_cleanup(ending, owner, children)
-        if plan.in_doubt:
-            self._owner.warn(
-                "ChildrenKept",
-                f"kept {tracking.name_some(plan.in_doubt)}: the operator cannot tell whether the object was deleted "
-                "with --cascade=orphan. If they and their data are no longer needed, delete them by hand",
-            )
+        planned = plan_cleanup(ending, owner, children)
+        if planned.in_doubt:
+            self._leave_behind(planned.in_doubt)
         cause = "its owner is being deleted" if owner.is_deleted else _OPTED_OUT
-        return plan.paused or self._delete(plan.delete, children, cause)
+        return planned.paused or self._delete(planned.delete, children, cause)
+
+    def may_have_lost_children(self) -> bool:
+        """Return whether the garbage collector may have deleted children before the owner's finalizer has finished.
+
+        That happens in a foreground deletion. The owner shows this policy only until the children are gone.
+        """
+        owner = self._owner.latest
+        if not owner.is_deleted or not [*self._engine.kinds]:
+            return False
+        stored = self._engine.kinds.stored(owner, may_miss=True)
+        inside = [child for child in stored if owner.can_be_referenced(child.obj.namespace)]
+        return propagation.FOREGROUND in owner.obj.finalizers or all(
+            each.retention is Retention.KEEP for each in inside
+        )
 
     def delete_late_children(self, ending: Ending) -> None:
         """Delete the children that appeared after the owner was finalized, see `ending.expects_late_children`."""
@@ -95,6 +106,25 @@ class Cleanup:
             outside = [child for child in late if not owner.can_be_referenced(child.obj.namespace)]
             late = [child for child in outside if fields.was_created_by(child.obj.to_dict(), owner.reconciler)]
         self._delete(late, children, "its owner has been deleted" if owner.is_deleted else _OPTED_OUT)
+
+    def _leave_behind(self, children: Sequence[Stored]) -> None:
+        """Report children that are kept for lack of proof, and label them so that they can be found later."""
+        self._owner.warn(
+            "ChildrenKept",
+            f"kept {tracking.name_some(sorted(child.id for child in children))}: the operator cannot tell whether the "
+            "object was deleted with --cascade=orphan. If they and their data are no longer needed, delete them by "
+            f"hand. They have the label {tracking.LEFT_BEHIND}",
+        )
+        for child in children:
+            try:
+                self._client.change(child.obj, plan.leave_behind)
+            except ApiError as error:
+                if error.retriable:
+                    raise
+                # A policy may forbid the label. That is no reason to block the deletion of the owner forever.
+                self._owner.log(
+                    logging.WARNING, "cannot add the label %s to %s: %s", tracking.LEFT_BEHIND, child.id, error
+                )
 
     def _delete(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> ChildId | None:
         deleted = self._deleter.delete(to_delete, children, cause)

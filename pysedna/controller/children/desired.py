@@ -10,7 +10,9 @@ from typing import Any
 import msgspec
 
 from informers import GroupVersionKind, Json, Object, ObjectKey
+from pysedna.controller.children.inherited import without_inherited
 from pysedna.controller.children.order import CRD
+from pysedna.controller.children.stateful_sets import STATEFUL_SET, templates
 from pysedna.controller.children.tracking import ChildId, Owner, without_tracking
 from pysedna.controller.loop.watches import Owns
 
@@ -86,9 +88,14 @@ def desired(
         raise ValueError(f"a child {kind} needs a metadata.namespace: {owner} has none")
     # A manifest with a uid was copied from a stored object. The copied finalizers and owner references belong to that
     # object, so keep only the copied labels and annotations.
-    metadata = manifest["metadata"] = {
-        name: given[name] for name in _COPIED[: 2 if given.get("uid") else 4] if given.get(name)
-    }
+    metadata = {name: given[name] for name in _COPIED[: 2 if given.get("uid") else 4] if given.get(name)}
+    if metadata:  # if the child gets no owner reference, `plan` drops more
+        metadata = without_inherited(metadata, owner.obj, is_referenced=True)
+    manifest["metadata"] = metadata
+    # The claims of a StatefulSet get the metadata of their template, and normally have no owner reference.
+    if (manifest["apiVersion"], kind) == STATEFUL_SET:
+        for template in (each for each in templates(manifest.get("spec", {})).values() if "metadata" in each):
+            template["metadata"] = without_inherited(template["metadata"], owner.obj, is_referenced=False)
     owners = [other for other in metadata.pop("ownerReferences", ()) if other.get("uid") != owner.obj.uid]
     child_id = ChildId(manifest["apiVersion"].rpartition("/")[0], kind, key)
     normalize(manifest)

@@ -23,6 +23,8 @@ opted out and deleted  UNCONTRADICTED  collected     pruned, unless that would d
   the references if the user asked to orphan the children. We delete such a child ourselves only if the order matters,
   and only if the garbage collector would delete the child too.
 
+A child that is *kept, with a warning* also gets the label `tracking.LEFT_BEHIND`, by which users list such children.
+
 In every row, we keep a child that must outlive its owner (`Retention.KEEP`), the Namespace of such a child, and any
 object that is not certainly ours (`retention.is_deletable`).
 
@@ -93,7 +95,7 @@ class CleanupPlan(NamedTuple):
     """What our finalizer does with the children of an owner that ends."""
 
     delete: Sequence[Stored] = ()
-    in_doubt: Sequence[ChildId] = ()
+    in_doubt: Sequence[Stored] = ()
     """The children that are kept only because the user may have asked to orphan them."""
     paused: ChildId | None = None
     """A paused child that has to be deleted. The owner waits until the pause ends."""
@@ -105,7 +107,7 @@ def plan_cleanup(ending: Ending, owner: Owner, children: Sequence[Stored]) -> Cl
         return CleanupPlan(retention.prunable(owner, children, ())[0])
     due = to_finalize(owner, children, has_opted_out=ending.has_opted_out)
     delete = [child for child in due if not is_orphaned(ending, owner, child)]
-    in_doubt = [] if ending.policy else sorted(child.id for child in due if is_orphaned(ending, owner, child))
+    in_doubt = [] if ending.policy else [child for child in due if is_orphaned(ending, owner, child)]
     # Nothing would delete a paused child once the owner is gone, so the owner has to wait for that child. We delete no
     # other child meanwhile, because one of them may be the Namespace that contains the paused child.
     if paused := [child.id for child in delete if is_paused(child.obj)]:

@@ -32,7 +32,12 @@ def is_obstacle(child: Object, error: Exception | None) -> bool:
     if is_quota_used_up(error):
         return True
     names = {str(child.key), *_exclusive_values(child.to_dict().get("spec"))}
-    return bool(_OCCUPIED.search(error.message)) and not names.isdisjoint(_WORD.findall(error.message))
+    return is_occupied(error) and not names.isdisjoint(_WORD.findall(error.message))
+
+
+def is_occupied(error: ApiError) -> bool:
+    """Return whether the error says that something, such as a node port, is in use by another object."""
+    return bool(_OCCUPIED.search(error.message))
 
 
 def is_quota_used_up(error: ApiError) -> bool:

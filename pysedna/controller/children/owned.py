@@ -24,6 +24,8 @@ from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.loop.predicates import all_of, any_of
 from pysedna.controller.loop.watches import Owns, Watch
 
+_LEFT_BEHIND = "left behind"  # a value in the index by owner, which can be neither a key nor a uid
+
 
 class OwnedKind(NamedTuple):
     """The `Owns` options and the cache of one kind of children."""
@@ -117,6 +119,18 @@ class OwnedKinds:
                 found.setdefault(child.uid, Stored(child, owned.owns))
         return [*found.values()]
 
+    def left_behind(self) -> dict[str, list[ObjectKey]]:
+        """Return, by kind, the former owner of each child that has the label `tracking.LEFT_BEHIND`. Thread-safe."""
+        found = {kind[1]: owned.cache.by_index(self._index, _LEFT_BEHIND) for kind, owned in self._kinds.items()}
+        return {
+            kind: [
+                tracking.owner_key(child) or child.key
+                for child in children
+                if child.labels.get(tracking.CONTROLLER) == self._reconciler
+            ]
+            for kind, children in found.items()
+        }
+
     def write_quietly(
         self, owner: Object, kind: GroupVersionKind, key: ObjectKey, version: str, send: Callable[[], Object]
     ) -> Object:
@@ -161,10 +175,10 @@ def _index_values(child: Object) -> list[str]:
     """Return the values under which a child is indexed.
 
     If the tracking annotations name an owner, the child is indexed under that owner's key. The child is also indexed
-    under the uid in each owner reference, unless that uid is the same as the owner's uid in the annotations.
+    under the uid in each owner reference, unless that uid is the same as the owner's uid in the annotations. A
+    child with the label `tracking.LEFT_BEHIND` is also indexed under `_LEFT_BEHIND`.
     """
     key = tracking.owner_key(child)
     uids = [reference.uid for reference in child.owner_references]
-    return (
-        uids if key is None else [str(key), *(uid for uid in uids if uid != child.annotations.get(tracking.OWNER_UID))]
-    )
+    values = uids if key is None else [str(key), *(u for u in uids if u != child.annotations.get(tracking.OWNER_UID))]
+    return [*values, _LEFT_BEHIND] if tracking.LEFT_BEHIND in child.labels else values

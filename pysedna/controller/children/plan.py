@@ -17,12 +17,14 @@ from typing import Literal
 from informers import AlreadyExistsError, ApiError, InvalidError, Json, Object, OwnerReference
 from pysedna.controller.children import changes, fields, tracking
 from pysedna.controller.children.desired import Desired
+from pysedna.controller.children.inherited import inherited, without_inherited
 from pysedna.controller.children.obstacles import is_quota_used_up
 from pysedna.controller.children.pause import is_paused
+from pysedna.controller.children.rejections import InvalidChange
 from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
 from pysedna.controller.children.tracking import Owner, Relation
-from pysedna.controller.errors import OwnershipConflict, TemporaryError
+from pysedna.controller.errors import OwnershipConflict
 
 # etcd is at revision 1 before its first write, so no object has this resourceVersion. An apply with this version
 # fails with a conflict if the object exists, and creates the object otherwise.
@@ -44,6 +46,7 @@ _TAKEN = {
     Relation.HANDED_OVER: ("adopted", "it has a reference to this owner"),
     Relation.FREE: ("adopted", "it had no other owner"),
 }
+_OUTLIVES = "keep=True or an annotation says that it outlives its owner"
 MISSING, CHANGED, EDITED = "it did not exist", "its manifest has changed", "the reconcile has edited it"
 
 
@@ -135,7 +138,7 @@ def after_rejection(
     The result is either a modified apply, or a write that removes the cause of the rejection.
 
     :param replacement: `KindRules.replacement` of the child's kind
-    :raises TemporaryError: an immutable field would change, and the child must not be replaced
+    :raises InvalidChange: an immutable field would change, and the child must not be replaced
     """
     if removed := _REMOVED_VERSION.search(error.message):
         entries = fields.move_to_version(stored.to_dict(), removed[1], desired.kind.api_version)
@@ -161,7 +164,7 @@ def after_rejection(
     # they show that the rejected fields are unchanged.
     if is_same or tracking.PARTS not in stored.annotations:
         advice = "make the manifest match it, or delete it, which loses its data and stops its pods"
-        raise TemporaryError(f"an immutable field of {desired.id} differs from its manifest: {advice}. {error}")
+        raise InvalidChange(f"an immutable field of {desired.id} differs from its manifest: {advice}. {error}")
     effect, advice = replacement(stored, desired.manifest), _REPLACE_ADVICE.get(desired.id.kind, "")
     if effect.outcome == "blocked":
         advice = f", because {effect.message}"
@@ -174,7 +177,7 @@ def after_rejection(
         advice = f", because {effect.in_vain}"
     elif advice:
         advice = f", or use Owns({desired.id.kind}, replace=True), which {advice}"
-    raise TemporaryError(f"an immutable field of {desired.id} would change: undo the change{advice}. {error}")
+    raise InvalidChange(f"an immutable field of {desired.id} would change: undo the change{advice}. {error}")
 
 
 def lenient_creation(desired: Desired, apply: Write) -> Write:
@@ -227,12 +230,24 @@ def deletion(stored: Object, cause: str, propagation: str = "Background") -> Wri
 def release(owner: Owner, stored: Object) -> Write | None:
     """Return the write that removes the child's reference to `owner`, so that the child outlives the owner.
 
-    Return None if the child has no such reference.
+    The write also removes the labels and annotations for which a deployment tool would then delete the child, see
+    `inherited`. If the tool itself has set them, they stay. Return None if there is nothing to remove.
     """
-    if not owner.is_referenced_by(stored):
+    patch: Json = {"ownerReferences": other_references(owner, stored)} if owner.is_referenced_by(stored) else {}
+    for part, name in inherited(stored.metadata, owner.obj, is_referenced=False):
+        if fields.is_set_by(stored.to_dict(), ("f:metadata", f"f:{part}", f"f:{name}"), owner.reconciler):
+            patch.setdefault(part, {})[name] = None
+    if not patch:
         return None
-    body = {"metadata": {"ownerReferences": other_references(owner, stored), **preconditions(stored)}}
-    return Write("patch", body, "released", "keep=True or an annotation says that it outlives its owner")
+    return Write("patch", {"metadata": patch | preconditions(stored)}, "released", _OUTLIVES)
+
+
+def leave_behind(stored: Object) -> Write | None:
+    """Return the write that gives a child the label `tracking.LEFT_BEHIND`, or None if the child has that label."""
+    if tracking.LEFT_BEHIND in stored.labels:
+        return None
+    body = {"metadata": {"labels": {tracking.LEFT_BEHIND: "true"}, **preconditions(stored)}}
+    return Write("patch", body, "left behind", "its owner may have been deleted with --cascade=orphan")
 
 
 def update_reference(owner: Owner, stored: Object) -> Write | None:
@@ -270,6 +285,8 @@ def body_of(owner: Owner, desired: Desired, stored: Object | None) -> Json:
 
 def _body(owner: Owner, desired: Desired, *, is_referenced: bool) -> Json:
     metadata = dict(desired.manifest["metadata"])
+    if not is_referenced:
+        metadata = without_inherited(metadata, owner.obj, is_referenced=False)
     metadata["labels"] = {**metadata.get("labels", {}), tracking.CONTROLLER: owner.reconciler}
     annotations = {**owner.annotations(desired.id), tracking.DIGEST: desired.digest}
     metadata["annotations"] = metadata.get("annotations", {}) | annotations
@@ -301,6 +318,8 @@ def _tracking_patch(
         patch["annotations"] = annotations
     if stored.labels.get(tracking.CONTROLLER) != owner.reconciler:
         patch["labels"] = {tracking.CONTROLLER: owner.reconciler}
+    if relation is not Relation.OWN and tracking.LEFT_BEHIND in stored.labels:
+        patch["labels"] = patch.get("labels", {}) | {tracking.LEFT_BEHIND: None}
     if is_referenced:
         if (controller := stored.controller) is None or _is_outdated(controller, owner):
             patch["ownerReferences"] = [*other_references(owner, stored), owner.reference]
@@ -333,15 +352,15 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
     all_content = changed and desired.id.kind not in _FIXED_AT_CREATION
     ours = fields.applied(present, manager)
     has_other_entries = ours is None or len(entries) > 1
-    inherited = fields.inherit(present, body, manager, all_content=all_content) if has_other_entries else None
+    taken_over = fields.inherit(present, body, manager, all_content=all_content) if has_other_entries else None
     # Users remove spec.replicas from a manifest to let an autoscaler take over. If we are the field's manager, an apply
     # without the field resets it to its default. To keep the current size, give up ownership of the field first. We
     # can also be its manager because `KindRules.before_creation` added the field when the child was created.
     drops_replicas = desired.scalable and "replicas" not in body.get("spec", {})
-    if drops_replicas and (released := fields.release_replicas(inherited or entries, manager)):
+    if drops_replicas and (released := fields.release_replicas(taken_over or entries, manager)):
         return _manage(stored, released, "it keeps its size without spec.replicas")
-    if inherited:
-        return _manage(stored, inherited, "they were written by another field manager")
+    if taken_over:
+        return _manage(stored, taken_over, "they were written by another field manager")
     # Check for drift: the manifest is unchanged, but another client has changed one of our fields.
     path = None if changed else fields.lost(body, ours, present)
     if path:

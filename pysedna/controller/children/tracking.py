@@ -40,7 +40,10 @@ HELD_FOR = "pysedna.io/held-for"  # a label of a pod whose StatefulSet is being 
 WHEN_DELETED = "pysedna.io/when-deleted"
 # On a PersistentVolumeClaim: the size that we last requested, see `kinds.stateful_set.claims`.
 REQUESTED_SIZE = "pysedna.io/requested-size"
+# A label of a child that was kept only because its owner's deletion policy was unknown, see `ending`.
+LEFT_BEHIND = "pysedna.io/left-behind"
 _TRACKING = (
+    LEFT_BEHIND,
     CONTROLLER,
     OWNER,
     OWNER_UID,

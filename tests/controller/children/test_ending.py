@@ -76,7 +76,7 @@ def test_each_ending_deletes_exactly_the_children_of_its_row(
     """The Deployment "web" still has its owner reference, so the garbage collector would delete it in every row."""
     plan = plan_cleanup(ending, owner, CHILDREN)
     assert {each.obj.name for each in plan.delete} == {*delete.split()}
-    assert {each.key.name for each in plan.in_doubt} == {*in_doubt.split()}
+    assert {each.obj.name for each in plan.in_doubt} == {*in_doubt.split()}
     assert plan.paused is None
 
 

@@ -18,6 +18,7 @@ from informers.objects import JsonView, exact_quantity
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write, preconditions
+from pysedna.controller.children.rejections import InvalidChange
 from pysedna.controller.children.stateful_sets import templates
 from pysedna.controller.children.tracking import REQUESTED_SIZE, Owner
 from pysedna.controller.errors import TemporaryError
@@ -40,10 +41,10 @@ def normalize_sizes(manifest: Json) -> None:
 
 
 def check_sizes(child: Desired) -> None:
-    """Raise TemporaryError for a size that is not a positive quantity. The server's error would not name the size."""
+    """Raise InvalidChange for a size that is not a positive quantity. The server's error would not name the size."""
     for name, template in templates(child.manifest.get("spec", {})).items():
         if size(template) <= 0:
-            raise TemporaryError(f"{child.id}: the volume {name} needs a size such as 20Gi, not {storage(template)!r}")
+            raise InvalidChange(f"{child.id}: the volume {name} needs a size such as 20Gi, not {storage(template)!r}")
 
 
 def with_stored_sizes(child: Desired, stored: Object) -> Desired:
@@ -70,7 +71,7 @@ def with_stored_sizes(child: Desired, stored: Object) -> Desired:
 
 
 def check_not_shrunk(owner: Owner, template: JsonView, claims: Sequence[Object]) -> None:
-    """Raise TemporaryError if the manifest tries to shrink claims that we have enlarged.
+    """Raise InvalidChange if the manifest tries to shrink claims that we have enlarged.
 
     `template` is a claim template of the current manifest. The error is raised only if an earlier manifest of `owner`
     made us enlarge all `claims` to more than the size in `template`. A claim that is larger for any other reason causes
@@ -83,10 +84,10 @@ def check_not_shrunk(owner: Owner, template: JsonView, claims: Sequence[Object])
         raise shrinkage(claims[0], template)
 
 
-def shrinkage(claim: Object, template: JsonView) -> TemporaryError:
+def shrinkage(claim: Object, template: JsonView) -> InvalidChange:
     """Return the error for a manifest that asks for a smaller size than `claim` has."""
     change = f"from {storage(claim)} to {storage(template)}"
-    return TemporaryError(f"{CLAIM.kind} {claim.key} cannot shrink {change}: undo the change")
+    return InvalidChange(f"{CLAIM.kind} {claim.key} cannot shrink {change}: undo the change")
 
 
 def resize(owner: Owner, template: JsonView, claim: Object) -> Write | None:
