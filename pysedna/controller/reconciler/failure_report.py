@@ -8,6 +8,7 @@ from collections.abc import Callable
 from informers import ConflictError, InformersError
 from informers.support import describe_exception
 from leaderelection import NotLeading
+from pysedna.controller.children import rejections
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.errors import ControllerError, TerminalError
@@ -56,12 +57,8 @@ class ReportFailure:
             self._try(self._session.write_without_report)
             return
         self._attempt.seen_secrets.add((obj.api_version, obj.kind), obj)
-        reason = status.FINALIZE_FAILED if self._session.shared.spec.is_finalizing(obj) else status.RECONCILE_FAILED
-        message = redacted(
-            self._attempt, str(error) if isinstance(error, ControllerError) else describe_exception(error)
-        )
-        failure = Verdict(status.DECODE_FAILED if isinstance(error, UndecodableObject) else reason, message)
-        self._attempt.recorder.event(obj, "Warning", *failure)
+        failure = self._verdict_on(error, is_rejection=is_rejection)
+        self._attempt.recorder.event(obj, "Warning", failure.reason, failure.message)
         if not is_temporary(error):
             self._record.verdict = failure
         write_error = self._try(lambda: self._session.write(failure))
@@ -73,6 +70,20 @@ class ReportFailure:
             # The status write has failed, and a TerminalError is not retried, so the failure would never reach the
             # status. Raise the error of the status write instead, so that the reconcile is retried.
             raise write_error
+
+    def _verdict_on(self, error: Exception, *, is_rejection: bool) -> Verdict:
+        """Return what Ready should say about `error`. `is_rejection` says that the write of a child has raised it."""
+        text = str(error) if isinstance(error, ControllerError) else describe_exception(error)
+        stalls = isinstance(error, TerminalError) or (is_rejection and rejections.is_final(error))
+        failure = Verdict(status.RECONCILE_FAILED, redacted(self._attempt, text), stalls)
+        if isinstance(error, UndecodableObject):
+            return failure._replace(reason=status.DECODE_FAILED)
+        spec = self._session.shared.spec
+        if not spec.is_finalizing(self._session.baseline.seen):
+            return failure
+        failure = failure._replace(reason=status.FINALIZE_FAILED)
+        may_lack_child = spec.finalize is not None and self._children.cleanup.may_have_lost_children()
+        return status.with_advice_on_foreground(failure) if may_lack_child else failure
 
     def _try(self, write: Callable[[], None]) -> Exception | None:
         try:

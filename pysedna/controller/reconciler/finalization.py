@@ -63,7 +63,8 @@ class Finalization:
     def _wait_for_function(self, result: Result | None) -> Verdict | None:
         """Return the Ready reason and message if `finalize` has to be called again, or None if it has finished."""
         if result is not None and result.requeue_after is not None:
-            return status.FINALIZING
+            may_lack_child = self._cleanup.may_have_lost_children()
+            return status.with_advice_on_foreground(status.FINALIZING) if may_lack_child else status.FINALIZING
         outcomes = [*self._children.outcomes.values()]
         if any(outcome.waiting for outcome in outcomes) and (unready := first_unready(outcomes)):
             return status.not_ready(*unready)  # some children cannot be applied until this child is ready

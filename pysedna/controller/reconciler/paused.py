@@ -30,7 +30,7 @@ def report_pause(owner: OwnerHandle, children: ChildSet, session: StatusSession,
         result = call_function(function, children, session, NOT_ENDING)
     if verdict != session.record.pause:
         severity: Literal["Normal", "Warning"] = "Normal" if verdict == status.ON_HOLD else "Warning"
-        owner.attempt.recorder.event(owner.obj, severity, *verdict)
+        owner.attempt.recorder.event(owner.obj, severity, verdict.reason, verdict.message)
         session.record.pause = verdict
     session.write_pause(verdict)
     return result

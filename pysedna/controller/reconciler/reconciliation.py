@@ -99,7 +99,8 @@ class Reconciliation:
         if status.has_current_ready_of_function(baseline.stored, baseline.seen.generation):
             return None
         last = self._record.verdict
-        return last if last is not None and last.is_lasting else status.NOT_APPLIED
+        # The function may be about to repair that failure for a new spec, so the object no longer counts as stalled.
+        return last._replace(stalls=False) if last is not None and last.is_lasting else status.NOT_APPLIED
 
     def _cause(self, child: ChildId, state: Readiness, last: causes.Stall | None) -> str:
         """Return text for the Ready message that explains why a child is not ready, as far as its pods show."""

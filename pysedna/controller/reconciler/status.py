@@ -1,8 +1,11 @@
 """Computes what the library adds to a status. No I/O.
 
-The library adds observedGeneration, the lastTransitionTime of conditions, and three conditions of its own: Ready,
-ChildrenLeft and ChildrenPaused. A "verdict" is the library's reason and message for one condition. A "report" is
-everything that the library has to say in its three conditions after a reconcile.
+The library adds observedGeneration, the lastTransitionTime of conditions, and four conditions of its own: Ready,
+Stalled, ChildrenLeft and ChildrenPaused. A "verdict" is the library's reason and message for one condition. A "report"
+is everything that the library has to say in its conditions after a reconcile.
+
+Stalled exists only while Ready reports a failure that no retry will repair, and has the same reason and message. Tools
+that follow kstatus, such as Helm and Flux, read Ready=False as "in progress". They stop waiting only for Stalled.
 """
 
 from __future__ import annotations
@@ -15,14 +18,16 @@ from informers import Json
 from pysedna.controller.children.readiness import Readiness
 from pysedna.controller.children.tracking import PAUSED, ChildId, name_some
 
-READY, CHILDREN_LEFT, CHILDREN_PAUSED = "Ready", "ChildrenLeft", "ChildrenPaused"
+READY, STALLED, CHILDREN_LEFT, CHILDREN_PAUSED = "Ready", "Stalled", "ChildrenLeft", "ChildrenPaused"
 RECONCILE_FAILED, FINALIZE_FAILED, DECODE_FAILED = _FAILURES = ("ReconcileFailed", "FinalizeFailed", "DecodeFailed")
 _CHILD_FAILED, _CHILD_NOT_READY, _CHILDREN_READY = "ChildFailed", "ChildNotReady", "ChildrenReady"
 _FINALIZING, _NOT_APPLIED, _PAUSED = "Finalizing", "NotApplied", "Paused"
 # The reasons of the Ready condition, beginning with the most severe.
 _REASONS = (_PAUSED, *_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _FINALIZING, _NOT_APPLIED, _CHILDREN_READY)
+FAILED_REASONS = (*_FAILURES, _CHILD_FAILED)
+PROGRESS_REASONS = (_CHILD_NOT_READY, _FINALIZING)  # with these reasons, Ready=False is a normal part of a change
 CONDITIONS, GENERATION, CONDITION_GENERATION = "conditions", "observedGeneration", "conditions.observedGeneration"
-# VERDICTS is a pseudo field that stands for the library's conditions Ready, ChildrenLeft and ChildrenPaused. If a kind
+# VERDICTS is a pseudo field that stands for the library's four conditions. If a kind
 # supports CONDITIONS but not VERDICTS, the library only adds lastTransitionTime to the conditions that the user sets.
 VERDICTS = "its own conditions"
 REPORTED_FIELDS = frozenset({CONDITIONS, GENERATION, CONDITION_GENERATION, VERDICTS})
@@ -34,6 +39,8 @@ class Verdict(NamedTuple):
 
     reason: str
     message: str = ""
+    stalls: bool = False
+    """Whether this is a failure that no retry will repair."""
 
     @property
     def is_failure(self) -> bool:
@@ -52,6 +59,10 @@ OPTED_OUT = Verdict(_NOT_APPLIED, "the operator no longer manages this object")
 FINALIZING = Verdict(_FINALIZING, "the operator is cleaning up after this object")
 ON_HOLD = Verdict(_PAUSED, f"nothing is checked or changed until the annotation {PAUSED} is removed")
 DELETION_ON_HOLD = Verdict(_PAUSED, f"the deletion waits until the annotation {PAUSED} is removed")
+_FOREGROUND = (
+    "; the children may be gone already, because a deletion in the foreground (the default of Argo CD) deletes them "
+    "first. If the cleanup needs a child, create that child again, and delete in the background in the future"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,13 +83,24 @@ class Report:
 
 def not_ready(child: ChildId, state: Readiness) -> Verdict:
     """Return the reason and message of the owner's Ready condition for a child that has failed or is not ready."""
-    reason, verb = (_CHILD_FAILED, "has failed") if state.state == "Failed" else (_CHILD_NOT_READY, "is not ready")
-    return Verdict(reason, f"{child} {verb}{': ' if state.message else ''}{state.message}"[:MESSAGE_LIMIT])
+    has_failed = state.state == "Failed"
+    reason, verb = (_CHILD_FAILED, "has failed") if has_failed else (_CHILD_NOT_READY, "is not ready")
+    return Verdict(reason, f"{child} {verb}{': ' if state.message else ''}{state.message}"[:MESSAGE_LIMIT], has_failed)
+
+
+def with_advice_on_foreground(verdict: Verdict) -> Verdict:
+    """Return `verdict` with a note that a foreground deletion may be the reason why `finalize` does not finish."""
+    return verdict._replace(message=verdict.message[: MESSAGE_LIMIT - len(_FOREGROUND)] + _FOREGROUND)
 
 
 def worst(verdicts: Iterable[Verdict]) -> Verdict | None:
     """Return the entry with the most severe reason. Used if several reconcilers share one Ready condition."""
-    return min(verdicts, key=lambda verdict: (_REASONS.index(verdict.reason), verdict.message), default=None)
+    return min(verdicts, key=_severity, default=None)
+
+
+def _severity(verdict: Verdict) -> tuple[object, ...]:
+    """Return a sort key that puts a pause first. A temporary failure must not hide a failure that stalls the object."""
+    return verdict.reason != _PAUSED, not verdict.stalls, _REASONS.index(verdict.reason), verdict.message
 
 
 def describe_left(children: Sequence[ChildId]) -> str:
@@ -114,7 +136,7 @@ def with_report(
     # We cannot maintain our conditions if the list has duplicate types (`is_history`), or if the kind's schema rejects
     # them. Remove any that we wrote earlier, because they would never be updated.
     if report is not None and (is_history or VERDICTS not in fields):
-        conditions = [each for each in conditions if not (each["type"] == READY and is_ours(each))]
+        conditions = [each for each in conditions if not (each["type"] in (READY, STALLED) and is_ours(each))]
         conditions, report = _with_children(conditions, Report(report.reconciler, left=(), paused=())), None
     if is_history:
         dated = [each if each in (previous or ()) else _dated(each, {}, stamp, now) for each in conditions]
@@ -122,6 +144,8 @@ def with_report(
         last = {condition["type"]: condition for condition in previous or ()}
         if report is not None:
             conditions = _with_children(_with_ready(conditions, last.get(READY), report.ready), report)
+            if STALLED in last or (report.ready is not None and report.ready.stalls):
+                conditions = _with_stalled(conditions, report.ready)
         dated = [_dated(condition, last.get(condition["type"], {}), stamp, now) for condition in conditions]
     return result | {CONDITIONS: dated} if dated or CONDITIONS in status else result
 
@@ -131,15 +155,22 @@ def ready_of(status: Json) -> Json | None:
     return next((condition for condition in _conditions(status) or () if condition["type"] == READY), None)
 
 
-def is_ours(ready: Json | None) -> bool:
-    """Return whether the library has written this Ready condition, judging by its reason."""
-    return ready is not None and ready.get("reason") in _REASONS
+def is_stalled(status: Json) -> bool:
+    """Return whether the condition Stalled is True."""
+    return any(each["type"] == STALLED and each.get("status") == "True" for each in _conditions(status) or ())
+
+
+def is_ours(condition: Json | None) -> bool:
+    """Return whether the library has written this Ready or Stalled condition, judging by its reason."""
+    return condition is not None and condition.get("reason") in _REASONS
 
 
 def verdict_of(status: Json) -> Verdict | None:
     """Return the reason and message of the Ready condition, or None unless the library has written that condition."""
-    ready = ready_of(status)
-    return Verdict(ready["reason"], str(ready.get("message", ""))) if ready is not None and is_ours(ready) else None
+    if (ready := ready_of(status)) is None or not is_ours(ready):
+        return None
+    stalls = ready["reason"] in FAILED_REASONS and is_stalled(status)
+    return Verdict(ready["reason"], str(ready.get("message", "")), stalls)
 
 
 def has_current_ready_of_function(status: Json, generation: int) -> bool:
@@ -157,7 +188,8 @@ def only_replaces_verdict(old: Json, new: Json) -> bool:
     if not is_ours(ready_of(old)) or ready_of(old) == ready_of(new):
         return False
     rest = [
-        status | {CONDITIONS: [c for c in _conditions(status) or () if c["type"] != READY]} for status in (old, new)
+        status | {CONDITIONS: [each for each in _conditions(status) or () if each["type"] not in (READY, STALLED)]}
+        for status in (old, new)
     ]
     return rest[0] == rest[1]
 
@@ -174,10 +206,24 @@ def _conditions(status: Json) -> list[Json] | None:
 def _with_ready(conditions: list[Json], stored: Json | None, verdict: Verdict | None) -> list[Json]:
     if verdict is not None:
         value = "Unknown" if verdict.reason in (_NOT_APPLIED, _PAUSED) else str(verdict == ALL_READY)
-        return _with(conditions, {"type": READY, "status": value, **verdict._asdict()})
+        return _with(conditions, {"type": READY, "status": value, "reason": verdict.reason, "message": verdict.message})
     # `verdict` is None, so this reconcile has nothing to put into Ready. A failed reconcile always has a verdict, so
     # this one has not failed. If Ready shows an earlier failure or pause, it is out of date, so remove it.
     return [each for each in conditions if each != stored or each.get("reason") not in (*_FAILURES, _PAUSED)]
+
+
+def _with_stalled(conditions: list[Json], verdict: Verdict | None) -> list[Json]:
+    """Make Stalled agree with Ready, which `conditions` already has. The function's own Stalled=True is left alone."""
+    present = next((each for each in conditions if each["type"] == STALLED), None)
+    if present is not None and not is_ours(present) and present.get("status") == "True":
+        return conditions
+    if verdict is not None and verdict.stalls:
+        stalled = {"type": STALLED, "status": "True", "reason": verdict.reason, "message": verdict.message}
+        return _with(conditions, stalled)
+    # Without a verdict, Ready may still report the failure, because another operator shares that condition with us.
+    if not is_ours(present) or (verdict is None and is_ours(ready_of({CONDITIONS: conditions}))):
+        return conditions
+    return [each for each in conditions if each is not present]
 
 
 def _with_children(conditions: list[Json], report: Report) -> list[Json]:

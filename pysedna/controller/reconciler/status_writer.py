@@ -195,7 +195,7 @@ class StatusWriter:
                     raise
 
     def _withdraw_unrecognizable(self) -> None:
-        """Remove our Ready condition if the server has dropped its `reason`, because the CRD lacks that field.
+        """Remove Ready and Stalled if the server has dropped Ready's `reason`, because the CRD lacks that field.
 
         The reason is how we tell our own Ready condition from one that the user's function has set. We would mistake a
         condition without a reason for the function's condition, and would never update it.
@@ -203,7 +203,7 @@ class StatusWriter:
         stored = status_of(self.owner.obj)
         if (ready := status.ready_of(stored)) is not None and "reason" not in ready:
             self.fields.give_up({status.VERDICTS}, "conditions have no field reason")
-            others = [condition for condition in stored[status.CONDITIONS] if condition is not ready]
+            others = [each for each in stored[status.CONDITIONS] if each["type"] not in (status.READY, status.STALLED)]
             self._write(Change(stored, stored | {status.CONDITIONS: others}), None, ())
 
 
