@@ -35,6 +35,12 @@ class FailureLog:
         self._lock = threading.Lock()
         self._tracebacks = TracebackLog()
         self._logged: TTLCache[ObjectKey, str] = TTLCache(_FAILURES, _REMINDER_SECONDS, clock.now)
+        self._failing: FIFOCache[ObjectKey, bool] = FIFOCache(_FAILURES)
+
+    def failing(self) -> dict[ObjectKey, bool]:
+        """Return the keys whose last reconcile has failed, each with whether the error was a `TerminalError`."""
+        with self._lock:
+            return dict(self._failing)
 
     def report(self, key: ObjectKey, attempt: Attempt, error: Exception, decision: Decision) -> None:
         """Log what a reconcile has raised."""
@@ -45,7 +51,7 @@ class FailureLog:
         message = attempt.seen_secrets.redact(describe_exception(error))
         with self._lock:
             self.count += 1
-            self.last_error = message
+            self.last_error, self._failing[key] = message, decision.terminal
             fingerprint = re.sub(r"\d+", "", message)  # ignore times, versions and counts when comparing messages
             if not (repeated := self._logged.get(key) == fingerprint):
                 self._logged[key] = fingerprint
@@ -67,6 +73,7 @@ class FailureLog:
         if self.count:
             with self._lock:
                 self._logged.pop(key, None)
+                self._failing.pop(key, None)
 
 
 class TracebackLog:

@@ -6,10 +6,13 @@ one process.
 
 from __future__ import annotations
 
+import collections
 import logging
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import NamedTuple
 
 from prometheus_client import REGISTRY, CollectorRegistry, Counter, Gauge, Histogram, Metric
+from prometheus_client.core import GaugeMetricFamily
 from prometheus_client.exposition import choose_encoder
 
 from pysedna.controller.loop.result import Decision, Ending
@@ -21,11 +24,66 @@ _SECONDS = (
     *(1.25, 1.5, 1.75, 2.0, 2.5, 3.0, 3.5, 4.0, 4.5, 5, 6, 7, 8, 9, 10, 15, 20, 25, 30, 40, 50, 60),
 )
 _PREFIX = "controller_runtime"
+_MAX_STATES = 50  # for each controller. Reconcile functions choose their own reasons, and each reason is a time series
 
 _log = logging.getLogger(__name__)
 
 Observe = Callable[[Decision, float], None]
 """Records a finished reconcile in the metrics, given how it ended (a `Decision`) and its duration in seconds."""
+
+
+class ObjectState(NamedTuple):
+    """What the conditions Ready and Stalled say about an object. The fields are labels of ``pysedna_objects``."""
+
+    ready: str
+    reason: str
+    stalled: bool
+
+
+NO_STATE = ObjectState("Unknown", "", False)
+"""The state of an object that has no Ready condition."""
+
+
+class Census(NamedTuple):
+    """The objects for which this replica of a controller is responsible."""
+
+    objects: Iterable[ObjectState] = ()
+    left_behind: Mapping[str, int] = {}
+    """The number of children with the label pysedna.io/left-behind, by kind."""
+
+
+class _CensusCollector:
+    """Counts at each scrape, so that neither a watch event nor a reconcile has to do anything for these metrics."""
+
+    def __init__(self) -> None:
+        self.sources: dict[str, Callable[[], Census]] = {}
+
+    def collect(self) -> Iterator[Metric]:
+        objects = GaugeMetricFamily(
+            "pysedna_objects",
+            "Number of objects by the status and reason of the condition Ready, and by the condition Stalled",
+            labels=["controller", *ObjectState._fields],
+        )
+        children = GaugeMetricFamily(
+            "pysedna_left_behind_children",
+            "Number of children with the label pysedna.io/left-behind",
+            labels=["controller", "kind"],
+        )
+        for controller, take_census in [*self.sources.items()]:
+            census = take_census()
+            for state, count in _bounded(collections.Counter(census.objects)).items():
+                objects.add_metric([controller, state.ready, state.reason, str(state.stalled).lower()], count)
+            for kind, count in census.left_behind.items():
+                children.add_metric([controller, kind], count)
+        yield from (objects, children)
+
+
+def _bounded(counts: collections.Counter[ObjectState]) -> collections.Counter[ObjectState]:
+    """Return the most common states, and count all other states under the reason "Other"."""
+    result = collections.Counter[ObjectState]()
+    for rank, (state, count) in enumerate(counts.most_common()):
+        result[state if rank < _MAX_STATES else state._replace(reason="Other")] += count
+    return result
 
 
 class ControllerMetrics:
@@ -63,6 +121,12 @@ class ControllerMetrics:
             label,
             registry=registry,
         )
+        self._census = _CensusCollector()
+        registry.register(self._census)
+
+    def register_census(self, controller: str, take_census: Callable[[], Census]) -> None:
+        """Export how many objects of a controller are in each state. `take_census` is called for each scrape."""
+        self._census.sources[controller] = take_census
 
     def register_paused(self, controller: str, count: Callable[[], int]) -> None:
         """Export how many objects of a reconciler are paused. `count` is called for each scrape."""

@@ -97,7 +97,7 @@ class Processor:
         self._client, self._queue, self._clock, self._gate, self._recorder = client, queue, clock, gate, recorder
         self._workers, self._timeout = workers, timeout
         self._throttle = Throttle(min_interval, clock.now) if min_interval else None
-        self._failures = FailureLog(clock)
+        self.failures = FailureLog(clock)
         self._lock = threading.Lock()
         self._active = self._runs = 0
         self._seconds = 0.0
@@ -122,9 +122,9 @@ class Processor:
                 attempt.close()
                 decision = self._end(attempt, decision, took := self._clock.now() - began)
             if isinstance(outcome, Exception):
-                self._failures.report(key, attempt, outcome, decision)
+                self.failures.report(key, attempt, outcome, decision)
             else:
-                self._failures.forget(key)
+                self.failures.forget(key)
             if debug:
                 attempt.log.debug("reconcile took %.3f s: %s", took, decision)
             self._requeue(key, decision, attempt.resync_within)
@@ -172,7 +172,7 @@ class Processor:
         with self._lock:
             if not self._caches[0].has(key):
                 self.resync.forget(key)
-                self._failures.forget(key)
+                self.failures.forget(key)
 
     def _may_start(self, key: ObjectKey) -> bool:
         """Return whether `key` can be reconciled now. If it cannot, queue it again."""
@@ -205,9 +205,9 @@ class Processor:
                 self._workers,
                 self._active,
                 self._runs,
-                self._failures.count,
+                self.failures.count,
                 self._seconds,
-                self._failures.last_error,
+                self.failures.last_error,
                 self._queue.statistics(),
             )
 

@@ -26,7 +26,7 @@ from pysedna.controller.context import Context
 from pysedna.controller.errors import DuplicateName, ManagerStopped
 from pysedna.controller.function import KeyReconciler, Reconcile, ReconcileResult, reconcile_function
 from pysedna.controller.loop.controller import Controller
-from pysedna.controller.loop.metrics import CollectorRegistry, ControllerMetrics
+from pysedna.controller.loop.metrics import Census, CollectorRegistry, ControllerMetrics
 from pysedna.controller.loop.predicates import Predicate
 from pysedna.controller.loop.processor import Handler
 from pysedna.controller.loop.runtime import Lifespan, value_of
@@ -39,6 +39,7 @@ from pysedna.controller.manager.lifecycle import Lifecycle
 from pysedna.controller.manager.runnables import Runnable
 from pysedna.controller.manager.watched import WatchedKinds
 from pysedna.controller.rbac.declarations import controller_permits, election_permits
+from pysedna.controller.reconciler.census import take_census
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.reconciler.spec import ReconcilerSpec, default_name
 from pysedna.controller.reconciler.verdicts import Verdicts
@@ -282,12 +283,8 @@ class Manager(Declarations):
                 spec, own, queue=queue, cache_of=self._watched.cache, clock=self._clock, verdicts=self._verdicts
             )
             controller = self._add_controller(name, handler, queue, [*handler.watches, *watches], owned, options)
-        # Every replica exports a metric that counts paused objects, and every replica has these objects in its cache.
-        # A replica on standby reports 0, so that a sum over all replicas counts each object only once.
-        is_leader_only = self._lifecycle.controller_group(controller.needs_leadership) is self._lifecycle.leaders
-        is_active = self.is_leader if is_leader_only else lambda: True
         is_ours = self._lifecycle.key_filter(controller.needs_leadership)
-        self._metrics.register_paused(name, lambda: handler.count_paused(is_ours) if is_active() else 0)
+        self._metrics.register_paused(name, lambda: handler.count_paused(is_ours) if self._runs(controller) else 0)
         self._permits.append(partial(spec.permits, own))
         return controller
 
@@ -445,7 +442,8 @@ class Manager(Declarations):
         own, *others = watches
         keywords: dict[str, Any] = {option: value for option, value in options.items() if option != "rate_limiter"}
         needs_leadership = options.get("needs_leadership", True)
-        self._controllers[name] = Controller(
+        is_ours = self._lifecycle.key_filter(needs_leadership)
+        controller = self._controllers[name] = Controller(
             name,
             handler,
             [(self._watched.bind(watch, own), self._watched.informer(watch)) for watch in watches],
@@ -453,7 +451,7 @@ class Manager(Declarations):
             queue=queue,
             clock=self._clock,
             gate=self._lifecycle.gate(needs_leadership),
-            is_ours=self._lifecycle.key_filter(needs_leadership),
+            is_ours=is_ours,
             metrics=self._metrics,
             runtime=self.runtime,
             recorder=self.recorder(name),
@@ -464,7 +462,19 @@ class Manager(Declarations):
         )
         self.runtime.threads += options.get("workers") or 1
         self._permits.append(partial(controller_permits, own, others, owns))
-        return self._controllers[name]
+        self._metrics.register_census(
+            name, lambda: take_census(controller, is_ours) if self._runs(controller) else Census()
+        )
+        return controller
+
+    def _runs(self, controller: Controller) -> bool:
+        """Return whether this replica runs `controller`.
+
+        Every replica has all objects in its cache. A replica on standby counts none of them in its metrics, so that a
+        sum over all replicas counts each object only once.
+        """
+        is_leader_only = self._lifecycle.controller_group(controller.needs_leadership) is self._lifecycle.leaders
+        return self.is_leader() or not is_leader_only
 
     @checked
     def recorder(self, component: str) -> EventRecorder:

@@ -103,6 +103,10 @@ class ObjectReconciler:
         # would fail the whole metrics scrape. We check for an entry in `_records`, which only managed objects get.
         return sum(is_ours(obj.key) for obj in paused if self.spec.manages is None or obj.key in self._records)
 
+    def reconciled(self) -> list[ObjectKey]:
+        """Return the keys of the objects that we manage and have reconciled at least once. Thread-safe."""
+        return [*self._records]
+
     def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
         """Forget the objects whose keys move to another replica, see `Stateful`.
 
