@@ -1,14 +1,15 @@
-"""`pysedna manifests`: writes the kustomization that runs a controller in a cluster.
+"""`pysedna manifests`: writes the kustomization or the Helm chart that runs a controller in a cluster.
 
 The module `declarations` finds out what the controller needs. The module `objects` turns those declarations and the
-command's options into YAML, and the module `folder` writes the files. The module `reconcilers` warns if a new release
-would leave finalizers or children behind.
+command's options into Kubernetes objects, with parts from `monitoring` and `argocd`. The module `chart` makes templates
+of these objects, and the module `folder` writes the files. The module `reconcilers` warns if a new release would leave
+finalizers or children behind.
 """
 
 import os
 import re
 import shlex
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -23,7 +24,8 @@ if TYPE_CHECKING:
     from pysedna.cli.operator.manifests.objects import Declarations
     from pysedna.cli.operator.manifests.options import Options
 
-DEFAULT_FOLDER = "manifests"
+DEFAULT_FOLDER, _CHART_FOLDER = "manifests", "chart"
+_DO_NOT_EDIT = "# Do not edit it. Change the controller or the options, or {}.\n"
 # Client-side `kubectl apply` copies each object into an annotation, and annotations are limited to this size. A larger
 # CRD must therefore be applied with --server-side.
 _MAX_ANNOTATION_BYTES = 256 * 1024
@@ -37,8 +39,12 @@ _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CER
     "-o",
     "--output",
     type=click.Path(file_okay=False, path_type=Path),
-    help=f"Folder to write. Default: {DEFAULT_FOLDER}, beside a file, or in the current directory for a module.",
+    help=f"Folder to write. Default: {DEFAULT_FOLDER}, or {_CHART_FOLDER} with --chart; beside a file, or in the "
+    "current directory for a module.",
 )
+@click.option("--chart", is_flag=True, help="Write a Helm chart instead of a kustomization.")
+@click.option("--prometheus", is_flag=True, help="Add a PodMonitor and alert rules for the Prometheus Operator.")
+@click.option("--argocd", is_flag=True, help="Write a patch that teaches Argo CD the health of your kinds.")
 @click.option("--check", is_flag=True, help="Write nothing, and fail if the folder is not up to date.")
 @click.option(
     "--name",
@@ -77,19 +83,21 @@ _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CER
 )
 @click.option("--ca-file", type=_FILE, help="With --tls-secret: the certificate of the CA that has signed it.")
 def command(controller: ModuleLocation, output: Path | None, check: bool, **values: Any) -> None:
-    """Write a kustomization that runs CONTROLLER: CRDs, RBAC, a Deployment and webhooks.
+    """Write a kustomization or a Helm chart that runs CONTROLLER: CRDs, RBAC, a Deployment and webhooks.
 
     CONTROLLER is a file or a module, as for `pysedna run`.
 
     The manifests are derived from what the function setup(manager) declares, so no cluster is needed. Install them
     with: kubectl apply -k manifests
 
+    In a chart, --image, --namespace and --prometheus set the defaults of its values.
+
     The options that you pass are saved in options.yaml in the output folder, and apply to later runs and to --check.
     """
-    from pysedna.cli.operator.manifests.objects import CERTIFICATE_FILE, leftovers, removal_recipes
     from pysedna.cli.operator.manifests.reconcilers import warnings
 
-    target = output or (controller.file.parent if controller.file else Path()) / DEFAULT_FOLDER
+    parent = controller.file.parent if controller.file else Path()
+    target = output or parent / (_CHART_FOLDER if values["chart"] else DEFAULT_FOLDER)
     given = {name.replace("_", "-"): value for name, value in values.items() if value not in (None, (), False)}
     desired, declared, options = generate(controller, target, given)
     before = folder.read(target)
@@ -109,18 +117,35 @@ def command(controller: ModuleLocation, output: Path | None, check: bool, **valu
     if not differences:
         click.echo(f"{target} is up to date")
         return
+    click.echo("\n".join(_next_steps(before, desired, declared, options, shlex.quote(str(target)))))
+
+
+def _next_steps(
+    before: Mapping[str, str], after: Mapping[str, str], declared: "Declarations", options: "Options", folder: str
+) -> Iterator[str]:
+    """Yield the lines that tell the user how to install the files `after`. `folder` is quoted for a shell."""
+    from pysedna.cli.operator.manifests.argocd import HEALTH_FILE
+    from pysedna.cli.operator.manifests.objects import leftovers, removal_recipes
+
     # `kubectl apply` does not delete objects that the new manifests no longer contain, such as a renamed Deployment.
     # The old Deployment must be deleted before the new one is installed, or both would reconcile the same objects. So
     # print the `kubectl delete` commands before the install command.
-    if commands := leftovers(before, desired):
-        heading = "if the previous version is installed, first delete what is no longer needed:"
-        click.echo("\n  ".join([heading, *commands]))
-    if CERTIFICATE_FILE in desired:
-        click.echo("the webhooks need cert-manager in the cluster; to do without it, pass --tls-secret and --ca-file")
-    server_side = " --server-side" if len(desired.get("crds.yaml", "")) > _MAX_ANNOTATION_BYTES else ""
-    click.echo(f"to install: kubectl apply{server_side} -k {shlex.quote(str(target))}")
-    if recipes := removal_recipes(declared, options, shlex.quote(str(target))):
-        click.echo("\n".join(["", *recipes]))
+    if not options.chart and (commands := leftovers(before, after)):
+        yield "if the previous version is installed, first delete what is no longer needed:"
+        yield from (f"  {command}" for command in commands)
+    if declared.serves and options.ca_file is None:
+        yield "the webhooks need cert-manager in the cluster; to do without it, pass --tls-secret and --ca-file"
+    if HEALTH_FILE in after:
+        yield f"for Argo CD: kubectl patch configmap argocd-cm --namespace argocd --patch-file {folder}/{HEALTH_FILE}"
+    if options.chart:
+        # Helm would read a relative path such as "charts/shop" as a chart in a repository.
+        path = folder if folder.lstrip("'").startswith((".", "/")) else f"./{folder}"
+        yield f"to install: helm upgrade --install {options.name} {path} --namespace {options.home} --create-namespace"
+        return
+    server_side = " --server-side" if len(after.get("crds.yaml", "")) > _MAX_ANNOTATION_BYTES else ""
+    yield f"to install: kubectl apply{server_side} -k {folder}"
+    if recipes := removal_recipes(declared, options, folder):
+        yield from ("", *recipes)
 
 
 def generate(
@@ -130,16 +155,45 @@ def generate(
 
     The options in `given` override the options that are saved in the folder.
     """
+    from pysedna.cli.operator.manifests import argocd, objects, reconcilers
     from pysedna.cli.operator.manifests.declarations import declarations_of
-    from pysedna.cli.operator.manifests.objects import files
+    from pysedna.cli.operator.manifests.options import OPTIONS_FILE
 
-    options = _options(controller, target, given)
+    options, module = _options(controller, target, given), ControllerModule(controller)
     ca = None if options.ca_file is None else _certificates(Path(os.path.normpath(target / options.ca_file)))
-    declared = declarations_of(ControllerModule(controller), options)
+    declared = declarations_of(module, options)
     try:
-        return files(declared, options, ca), declared, options
+        if options.chart:
+            texts = _chart(module, options, ca)
+        else:
+            texts = objects.kustomization(objects.objects_of(declared, options, ca))
     except ValueError as error:
         raise Failure(str(error)) from error
+    if options.argocd:
+        if not declared.crds:
+            raise Failure("--argocd: the health rule is for custom kinds, but the controller defines no CRD")
+        texts[argocd.HEALTH_FILE] = argocd.health_patch(declared.crds)
+    if declared.owned:
+        texts[reconcilers.RECONCILERS_FILE] = reconcilers.to_yaml(declared.owned)
+    note = _DO_NOT_EDIT.format("pass your own values to Helm" if options.chart else "patch it in an overlay")
+    texts = {name: text if name.endswith(".json") else note + text for name, text in texts.items()}
+    return texts | {OPTIONS_FILE: options.to_yaml()}, declared, options
+
+
+def _chart(module: ControllerModule, options: "Options", ca: bytes | None) -> dict[str, str]:
+    """Return the files of a chart. The operator needs other permissions if it watches only some namespaces."""
+    from msgspec.structs import replace
+
+    from pysedna.cli.operator.manifests import chart
+    from pysedna.cli.operator.manifests.declarations import declarations_of
+    from pysedna.cli.operator.manifests.objects import blocking_webhook, objects_of
+
+    variants = []
+    for namespaces in ((), (chart.WATCHED,)):
+        variant = replace(options, install_namespace=chart.HOME, namespaces=namespaces, prometheus=True)
+        declared = declarations_of(module, variant, warn=False)
+        variants.append(objects_of(declared, variant, ca))
+    return chart.files(variants[0], variants[1], options, blocks_itself=blocking_webhook(declared))
 
 
 def _options(controller: ModuleLocation, target: Path, given: Mapping[str, Any]) -> "Options":

@@ -16,27 +16,37 @@ from pysedna.cli.operator.hints import crd_line, field_hints
 from pysedna.cli.operator.manifests.objects import Declarations, Instance, instances
 from pysedna.cli.operator.manifests.options import Options
 from pysedna.cli.operator.manifests.reconcilers import Owned
-from pysedna.cli.operator.run import lease_name
-from pysedna.controller import LeaderElection, Manager, Permission
+from pysedna.controller import Controller, LeaderElection, Manager, Permission
 from pysedna.controller.manager.own_crds import crds_in, defines, own_crds
 from pysedna.controller.rbac.resources import GroupResource, Resources
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.reconciler.subject import is_custom
 
 
-def declarations_of(module: ControllerModule, options: Options) -> Declarations:
-    """Return what the module declares, including the combined permissions of all Deployments that run the module."""
+def declarations_of(module: ControllerModule, options: Options, *, warn: bool = True) -> Declarations:
+    """Return what the module declares, including the combined permissions of all Deployments that run the module.
+
+    :param warn: whether to print hints about missing CRDs and fields
+    """
     managers = [_manager(module, options, instance) for instance in instances(options)]
     crds = own_crds(module.variables, managers[0])
-    _warn_of_missing_crds(managers[0], crds)
-    for hint in field_hints(managers[0], crds):
-        click.echo(hint, err=True)
+    if warn:
+        _warn_of_missing_crds(managers[0], crds)
+        for hint in field_hints(managers[0], crds):
+            click.echo(hint, err=True)
     if options.per_namespace and len(set(options.namespaces)) > 1:
         _check_split_by_namespace(managers[0], Resources(crds))
     permissions = [permission for manager in managers for permission in manager.permissions(crds)]
     first = managers[0]
     return Declarations(
-        crds, permissions, first.webhooks(), first.conversions(), _owned(first), _finalized(first, crds, permissions)
+        crds,
+        permissions,
+        first.webhooks(),
+        first.conversions(),
+        owned=_owned(first),
+        finalized=_finalized(first, crds, permissions),
+        reported=[controller.cache.kind for controller in first.controllers() if _reports_on_all(controller)],
+        optional=[cache.kind for each in first.controllers() for cache in each.caches if cache.options.optional],
     )
 
 
@@ -64,6 +74,14 @@ def _owned(manager: Manager) -> Owned:
         for controller in manager.controllers()
         if isinstance(controller.reconciler, ObjectReconciler)
     }
+
+
+def _reports_on_all(controller: Controller) -> bool:
+    """Return whether `controller` writes a status to every object of its kind in the watched namespaces."""
+    handler, cache = controller.reconciler, controller.cache.options
+    if not isinstance(handler, ObjectReconciler) or cache.labels or cache.fields:
+        return False
+    return handler.spec.reports_status and handler.spec.manages is None
 
 
 def _without_version(kind: Kind) -> str:
@@ -103,7 +121,7 @@ def _check_split_by_namespace(manager: Manager, resources: Resources) -> None:
 
 def _manager(module: ControllerModule, options: Options, instance: Instance) -> Manager:
     """Return a manager like the one that `pysedna run` creates in the pods of the Deployment `instance`."""
-    lease = ObjectKey(options.home, lease_name(options.name, instance.namespaces))
+    lease = ObjectKey(options.home, instance.lease)
     manager = Manager(
         Client(cast(Backend, _NoCluster(options.home))),
         name=options.name,

@@ -7,30 +7,41 @@ exactly what is applied to the cluster.
 from __future__ import annotations
 
 import base64
+import copy
 import hashlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
-from informers import Json, ObjectKey, YAMLError, kind_of, yaml
-from pysedna.cli.operator.manifests import reconcilers
-from pysedna.cli.operator.manifests.options import OPTIONS_FILE, Options
+from informers import GroupVersionKind, Json, ObjectKey, YAMLError, kind_of, yaml
+from pysedna.cli.operator.manifests import argocd, monitoring, reconcilers
+from pysedna.cli.operator.manifests.options import Options
+from pysedna.cli.operator.run import lease_name
 from pysedna.controller import Conversion, Permission, Webhook, rbac_manifests
+from pysedna.controller.manager.own_crds import defines
+from pysedna.controller.rbac.permission import RBAC_GROUP
 from pysedna.controller.rbac.resources import GroupResource, Resources
 from pysedna.controller.webhooks.configurations import PORT, webhook_configurations
 from pysedna.controller.webhooks.conversion import with_conversion_webhook
+from pysedna.crds.keep import with_keep_annotations
 
-CERTIFICATE_FILE = "certificate.yaml"
+Objects = Mapping[str, Sequence[Json]]
+"""Kubernetes objects, by the name of their file."""
+
+CERTIFICATE_FILE, MONITORING_FILE = "certificate.yaml", "monitoring.yaml"
+RESOURCES = {"requests": {"cpu": "200m", "memory": "128Mi"}, "limits": {"memory": "512Mi"}}
 _HTTP_PORT = 8080
 _CERTIFICATE_DIRECTORY = "/etc/webhook"
 _MAX_NAME = 63  # the maximum length of a label value
 _APP, _INSTANCE = "app.kubernetes.io/name", "app.kubernetes.io/instance"
+_CONSTRAINTS = frozenset(
+    ("required", "minimum", "minProperties", "oneOf", "anyOf", "allOf", "x-kubernetes-validations")
+)
 _NEEDED_TO_START = {
     *(("v1", kind) for kind in ("Pod", "Secret", "Service")),
     *(("apps/v1", kind) for kind in ("Deployment", "ReplicaSet")),
     ("discovery.k8s.io/v1", "EndpointSlice"),
 }
-_DO_NOT_EDIT = "# Do not edit it. Change the controller or the options, or patch it in an overlay.\n"
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +55,10 @@ class Declarations:
     owned: reconcilers.Owned = field(default_factory=dict)
     finalized: Sequence[GroupResource] = ()
     """The kinds in `crds` whose objects may get a finalizer."""
+    reported: Sequence[GroupVersionKind] = ()
+    """The kinds of which every object gets a status from a reconciler."""
+    optional: Sequence[GroupVersionKind] = ()
+    """The cached kinds that the API server need not serve."""
 
     @property
     def serves(self) -> bool:
@@ -57,14 +72,20 @@ class Instance:
 
     name: str
     namespaces: tuple[str, ...]
+    lease: str
 
 
 def instances(options: Options) -> list[Instance]:
     """Return the Deployments to generate: one for each namespace with --per-namespace, and otherwise only one."""
     namespaces = tuple(sorted(set(options.namespaces)))
+    # The default Lease depends on the namespaces. A release keeps one Lease, so that an upgrade which changes the
+    # watched namespaces never has two leaders.
     if not options.per_namespace:
-        return [Instance(options.name, namespaces)]
-    return [Instance(_shortened(f"{options.name}-{namespace}"), (namespace,)) for namespace in namespaces]
+        return [Instance(options.name, namespaces, lease_name(options.name, () if options.chart else namespaces))]
+    return [
+        Instance(_shortened(f"{options.name}-{namespace}"), (namespace,), lease_name(options.name, [namespace]))
+        for namespace in namespaces
+    ]
 
 
 def _shortened(name: str) -> str:
@@ -73,8 +94,8 @@ def _shortened(name: str) -> str:
     return f"{name[: _MAX_NAME - 9].rstrip('-')}-{hashlib.sha256(name.encode()).hexdigest()[:8]}"
 
 
-def files(declared: Declarations, options: Options, ca: bytes | None = None) -> dict[str, str]:
-    """Return the text of each generated file, keyed by file name.
+def objects_of(declared: Declarations, options: Options, ca: bytes | None = None) -> Objects:
+    """Return the objects that install the operator.
 
     :param ca: the CA certificates read from `options.ca_file`; if None, cert-manager issues the webhook certificate
     :raises ValueError: the declarations contradict each other or the options
@@ -84,6 +105,7 @@ def files(declared: Declarations, options: Options, ca: bytes | None = None) -> 
     if ca is not None:
         service["caBundle"] = base64.b64encode(ca).decode()
     crds = with_conversion_webhook(declared.crds, declared.conversions, service)
+    crds = [with_keep_annotations(_with_initial_status(crd, declared.reported)) for crd in crds]
     resources = Resources(crds)
     configurations = webhook_configurations(
         declared.webhooks,
@@ -100,16 +122,19 @@ def files(declared: Declarations, options: Options, ca: bytes | None = None) -> 
         "namespace.yaml": [_namespace(options.home)] if options.install_namespace is None else [],
         "crds.yaml": crds,
         "rbac.yaml": rbac_manifests(declared.permissions, ObjectKey(options.home, options.name)),
+        "user-roles.yaml": list(_user_roles(crds, options.name)),
         "deployment.yaml": [_deployment(instance, declared, options) for instance in instances(options)],
         CERTIFICATE_FILE: list(_certificates(options)) if uses_cert_manager else [],
         "webhooks.yaml": [_service(options), *configurations] if declared.serves else [],
+        MONITORING_FILE: _monitoring(declared, options) if options.prometheus else [],
     }
-    texts = {name: yaml.dump_all(documents) for name, documents in objects.items() if documents}
-    kustomization = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "resources": [*texts]}
-    texts["kustomization.yaml"] = yaml.dump(kustomization)
-    if declared.owned:
-        texts[reconcilers.RECONCILERS_FILE] = reconcilers.to_yaml(declared.owned)
-    return {name: _DO_NOT_EDIT + text for name, text in texts.items()} | {OPTIONS_FILE: options.to_yaml()}
+    return {name: [_annotated(each, argocd.EARLY_WAVE) for each in found] for name, found in objects.items() if found}
+
+
+def kustomization(objects: Objects) -> dict[str, str]:
+    """Return the text of each file of a kustomization with these objects, keyed by file name."""
+    resources = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "resources": [*objects]}
+    return {name: yaml.dump_all(each) for name, each in objects.items()} | {"kustomization.yaml": yaml.dump(resources)}
 
 
 def leftovers(before: Mapping[str, str], after: Mapping[str, str]) -> list[str]:
@@ -167,20 +192,75 @@ def _identities(texts: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
 def _check_webhooks(declared: Declarations, options: Options) -> None:
     if options.tls_secret is not None and not declared.serves:
         raise ValueError("--tls-secret and --ca-file are for webhooks and conversions, but the controller has none")
-    if options.home not in options.namespaces:
-        return  # `webhook_configurations` exempts the operator's own namespace from the webhooks
-    for webhook in declared.webhooks:
-        kind = kind_of(webhook.kind)
-        if webhook.failure_policy == "Fail" and kind in _NEEDED_TO_START:
-            raise ValueError(
-                f"the webhook for {kind.kind} in the namespace {options.home} would block the start of its own "
-                "pods; choose an --install-namespace that is not a --namespace"
-            )
+    # Unless the user lists it, `webhook_configurations` exempts the operator's own namespace from the webhooks.
+    if options.home in options.namespaces and (kind := blocking_webhook(declared)):
+        raise ValueError(
+            f"the webhook for {kind} in the namespace {options.home} would block the start of its own "
+            "pods; choose an --install-namespace that is not a --namespace"
+        )
+
+
+def blocking_webhook(declared: Declarations) -> str:
+    """Return a kind that the operator needs in order to start, and that its own webhook can reject; or else ""."""
+    kinds = (kind_of(webhook.kind) for webhook in declared.webhooks if webhook.failure_policy == "Fail")
+    return next((kind.kind for kind in kinds if kind in _NEEDED_TO_START), "")
 
 
 def _namespace(name: str) -> Json:
     labels = {"pod-security.kubernetes.io/enforce": "restricted"}
-    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}}
+    return with_keep_annotations(
+        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}}
+    )
+
+
+def _with_initial_status(crd: Json, reported: Sequence[GroupVersionKind]) -> Json:
+    """Return `crd` with the default ``observedGeneration: 0`` in the status, if its kind is in `reported`.
+
+    For kstatus, an object without a status is ready. So Helm and Flux would report success if they looked at a new
+    object before the operator did.
+    """
+    if not any(defines(crd, kind) for kind in reported):
+        return crd
+    crd = copy.deepcopy(crd)
+    for version in crd["spec"]["versions"]:
+        status = version.get("schema", {}).get("openAPIV3Schema", {}).get("properties", {}).get("status", {})
+        field = status.get("properties", {}).get("observedGeneration")
+        # The server rejects a CRD whose default violates the schema.
+        if field is not None and _CONSTRAINTS.isdisjoint({*status, *field}):
+            status.setdefault("default", {"observedGeneration": 0})
+    return crd
+
+
+def _user_roles(crds: Sequence[Json], name: str) -> Iterator[Json]:
+    """Yield ClusterRoles that add the custom kinds to the built-in roles admin, edit and view.
+
+    Those roles are about the contents of a namespace, so cluster-scoped kinds are left out. Only the operator may write
+    a status.
+    """
+    specs = [crd["spec"] for crd in crds if crd["spec"].get("scope") == "Namespaced"]
+    read, write = ["get", "list", "watch"], ["create", "update", "patch", "delete", "deletecollection"]
+    for suffix, verbs, subresources, roles in (
+        ("view", read, ("scale", "status"), ("admin", "edit", "view")),
+        ("edit", write, ("scale",), ("admin", "edit")),
+    ):
+        rules = []
+        for spec in specs:
+            served = {each for version in spec["versions"] for each in version.get("subresources", ())}
+            plural = spec["names"]["plural"]
+            resources = [plural, *(f"{plural}/{each}" for each in subresources if each in served)]
+            rules.append({"apiGroups": [spec["group"]], "resources": resources, "verbs": verbs})
+        labels = {f"{RBAC_GROUP}/aggregate-to-{role}": "true" for role in roles}
+        metadata = {"name": f"{name}-{suffix}", "labels": labels}
+        if rules:
+            yield {"apiVersion": f"{RBAC_GROUP}/v1", "kind": "ClusterRole", "metadata": metadata, "rules": rules}
+
+
+def _monitoring(declared: Declarations, options: Options) -> list[Json]:
+    key, leases = ObjectKey(options.home, options.name), [instance.lease for instance in instances(options)]
+    return [
+        monitoring.pod_monitor(key, {_APP: options.name}),
+        monitoring.prometheus_rule(key, leases, declared.optional),
+    ]
 
 
 def _deployment(instance: Instance, declared: Declarations, options: Options) -> Json:
@@ -224,6 +304,7 @@ def _container(instance: Instance, declared: Declarations, options: Options) -> 
         "args": [
             f"--name={options.name}",
             *(f"--namespace={namespace}" for namespace in instance.namespaces),
+            *([f"--lease-name={instance.lease}"] if options.chart else []),
             *(["--sharded"] if options.sharded else []),
             f"--http=:{_HTTP_PORT}",
             "--log-format=json",
@@ -232,7 +313,7 @@ def _container(instance: Instance, declared: Declarations, options: Options) -> 
         "startupProbe": _probe("/healthz") | {"periodSeconds": 2, "failureThreshold": 150},
         "livenessProbe": _probe("/healthz"),
         "readinessProbe": _probe(ready),
-        "resources": {"requests": {"cpu": "200m", "memory": "128Mi"}, "limits": {"memory": "512Mi"}},
+        "resources": RESOURCES,
         "securityContext": {
             "allowPrivilegeEscalation": False,
             "readOnlyRootFilesystem": True,
@@ -291,5 +372,9 @@ def _has_conversion_webhook(crd: Json) -> bool:
 
 def _with_injected_ca(manifest: Json, options: Options) -> Json:
     source = {"cert-manager.io/inject-ca-from": "{namespace}/{name}".format_map(_webhook_metadata(options))}
+    return _annotated(manifest, source)
+
+
+def _annotated(manifest: Json, defaults: Mapping[str, str]) -> Json:
     metadata = manifest["metadata"]
-    return manifest | {"metadata": metadata | {"annotations": metadata.get("annotations", {}) | source}}
+    return manifest | {"metadata": metadata | {"annotations": {**defaults, **(metadata.get("annotations") or {})}}}

@@ -36,6 +36,9 @@ class Options(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
     sharded: bool = False
     tls_secret: str | None = msgspec.field(default=None, name="tls-secret")
     ca_file: str | None = msgspec.field(default=None, name="ca-file")
+    chart: bool = False
+    prometheus: bool = False
+    argocd: bool = False
 
     def __post_init__(self) -> None:
         check_name(self.name, "--name")
@@ -46,6 +49,10 @@ class Options(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
                 check_namespace(name, option)
         if self.per_namespace and not self.namespaces:
             raise ValueError("--per-namespace needs --namespace")
+        if self.chart and self.per_namespace:
+            raise ValueError(
+                "--per-namespace cannot be used with --chart, whose one Deployment watches all --namespace"
+            )
         if (self.tls_secret is None) != (self.ca_file is None):
             raise ValueError("--tls-secret and --ca-file must be used together")
         if self.tls_secret is not None and not SUBDOMAIN.fullmatch(self.tls_secret):
