@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import logging
+from collections.abc import Callable
 
 from informers.support import expect
 from pysedna.controller.children.child_set import ChildSet
@@ -34,7 +35,7 @@ def call_function(function: Function, children: ChildSet, session: StatusSession
 
 
 def call_and_prune(
-    function: Function, children: ChildSet, session: StatusSession, ending: Ending
+    function: Function, children: ChildSet, session: StatusSession, find_ending: Callable[[], Ending]
 ) -> tuple[Result | None, ChildId | None]:
     """Call `function`, and then prune the children that are no longer desired.
 
@@ -42,15 +43,16 @@ def call_and_prune(
     exception is an error from writing a child: the desired children are known by then, so we prune. Pruning may even
     fix that error, because an obsolete child may use a port or a quota that the new child needs.
 
+    :param find_ending: called again for pruning, because a user may ask to orphan the children while the function runs
     :return: the function's result, and the result of `ChildSet.prune`
     """
     try:
-        result = call_function(function, children, session, ending)
+        result = call_function(function, children, session, find_ending())
     except Exception as error:
         if children.has_failed_with(error):
-            children.prune(ending)
+            children.prune(find_ending())
         raise
-    return result, children.prune(ending)
+    return result, children.prune(find_ending()) if children.is_complete else None
 
 
 def with_delays(result: Result | None, children: ChildSet) -> Result | None:

@@ -32,28 +32,33 @@ class Finalization:
         self._owner, self._children, self._session = owner, children, session
         self._spec, self._cleanup = session.shared.spec, children.cleanup
 
-    def run(self, seen: Policy | None, await_late_children: Callable[[Object, Ending], None]) -> Result | None:
+    def run(
+        self, seen: Callable[[], Policy | None], await_late_children: Callable[[Object, Ending], None]
+    ) -> Result | None:
         """Clean up after the object, and remove our finalizer if nothing is left to wait for.
 
-        :param seen: the deletion policy that the object's watch events have shown, or None if it is unknown
+        :param seen: returns the deletion policy that the object's watch events have shown so far, or None
         :param await_late_children: called with the object if children that appear after the cleanup must be deleted
         """
+
+        def find_ending() -> Ending:
+            """Look at the evidence now. A second delete request can change the policy at any time."""
+            return self._cleanup.find_ending(seen(), children.outcomes.values())
+
         owner, children, session = self._owner, self._children, self._session
         session.store_unsaved()
         with ReportFailure(owner, children, session):
-            ending, result, awaited = self._cleanup.find_ending(seen), None, None
+            result, awaited = None, None
             if self._spec.finalize is not None:
-                result, awaited = call_and_prune(self._spec.finalize, children, session, ending)
+                result, awaited = call_and_prune(self._spec.finalize, children, session, find_ending)
             if (verdict := self._wait_for_function(result)) is not None:
                 return self._wait(verdict, result)
             self._check_still_ending()
-            applied = [*children.outcomes.values()]
-            if ending.policy is None:  # `finalize` may have created the first child for which the policy matters
-                ending = self._cleanup.find_ending(seen, applied)
-            if awaited := self._cleanup.delete_children(ending, applied) or awaited:
+            ending = find_ending()
+            if awaited := self._cleanup.delete_children(ending, children.outcomes.values()) or awaited:
                 return self._wait(self._wait_for_child(awaited), result)
             if owner.latest.is_deleted:
-                children.after_deletion(partial(self._cleanup.is_cascade, ending, seen))
+                children.after_deletion(partial(self._cleanup.is_cascade, ending, seen()))
         # This comes before the release, because a request to remove our finalizer may succeed although it times out.
         if expects_late_children(ending, owner.latest, has_unanswered_creation=bool(session.record.unanswered)):
             await_late_children(owner.obj, ending)

@@ -10,6 +10,7 @@ import math
 import threading
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 
 from cachetools import TTLCache
 
@@ -147,7 +148,7 @@ class ObjectReconciler:
                 return report_pause(owner, children, session, self._events.deletions.get(obj.uid))
             record.pause = None  # the next pause is reported in a new event
             if is_finalizing:
-                seen = self._events.deletions.get(obj.uid)
+                seen = partial(self._events.deletions.get, obj.uid)
                 return Finalization(owner, children, session).run(seen, self._await_late_children)
             return Reconciliation(owner, children, session).run()
         finally:

@@ -36,7 +36,7 @@ class Reconciliation:
         with ReportFailure(self._owner, children, session):
             self._add_finalizer()
             self._check_still_managed()
-            result, _ = call_and_prune(self._spec.reconcile, children, session, NOT_ENDING)
+            result, _ = call_and_prune(self._spec.reconcile, children, session, lambda: NOT_ENDING)
             self._record.verdict = self._verdict_on_children()
             session.write(self._record.verdict)
         self._raise_failed_writes()
@@ -47,7 +47,7 @@ class Reconciliation:
 
         :return: the status with the function's changes
         """
-        call_and_prune(self._spec.reconcile, self._children, self._session, NOT_ENDING)
+        call_and_prune(self._spec.reconcile, self._children, self._session, lambda: NOT_ENDING)
         change = self._session.change()
         return dict(with_changes(status_of(self._owner.obj), change.old, change.new))
 

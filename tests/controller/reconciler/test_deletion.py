@@ -291,3 +291,26 @@ def test_the_search_for_late_children_spares_a_stateful_set_that_the_cleanup_has
     programs.settle()
     programs.settle(60)
     assert (app.get(), len(programs.client.stored(*STATEFUL_SET))) == (None, 1)
+
+
+@pytest.mark.parametrize("prunes", [False, True], ids=["the cleanup", "the pruning after finalize"])
+@pytest.mark.parametrize("sign", ["a watch event", "a child without its reference"])
+def test_a_second_request_that_orphans_while_finalize_runs_is_obeyed(
+    app: App, programs: Programs, sign: str, prunes: bool
+) -> None:
+    def finalize(obj: Json, context: Context) -> None:
+        if "spec" not in obj:
+            app.client.resource(APP).delete(app.key, propagation="Orphan")
+            app.edit(APP, {"spec": {"orphaned": True}, "metadata": {"finalizers": ["pysedna.io/apps"]}})
+            if sign == "a watch event":
+                programs.deliver_events()
+            else:
+                app.edit(MAP, {"metadata": {"ownerReferences": None}})
+        if prunes:
+            context.apply_children([])
+
+    programs.start(APP, naming([child(ROLE), child(MAP)]), owns=[ROLE, MAP], finalize=finalize, name="apps")
+    programs.settle()
+    app.client.resource(APP).delete(app.key)
+    programs.settle()
+    assert (app.get(), len(programs.client.stored(*ROLE))) == (None, 1)
