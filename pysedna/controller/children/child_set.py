@@ -170,8 +170,9 @@ class ChildSet:
         # which delays the next attempt after `Context.update_status` has failed.
         self._client.memory.retain({ChildId.of(owner.obj), *self.outcomes, *stored})
         pruning = plan_pruning(owner, stored, self.outcomes, self._listed, ending, only_obstacles=is_blocked)
-        self.left, deleted = sorted([child.id for child in pruning.left]), NOTHING_DELETED
+        self.left, deleted = [], NOTHING_DELETED
         if pruning.left or pruning.delete:
+            self.left = sorted(child.id for child in pruning.left)
             deleter, children = Deleter(self._client, self.failures), [*stored.values()]
             deleter.update_references(pruning.left, children)
             deleted = deleter.delete(pruning.delete, children, "it is no longer desired")

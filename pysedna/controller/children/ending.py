@@ -25,10 +25,15 @@ opted out and deleted  UNCONTRADICTED  collected     pruned, unless that would d
 
 A child that is *kept, with a warning* also gets the label `tracking.LEFT_BEHIND`, by which users list such children.
 
-In every row, we keep a child that must outlive its owner (`Retention.KEEP`), the Namespace of such a child, and any
-object that is not certainly ours (`retention.is_deletable`).
+These rules hold in every row:
 
-`plan_cleanup` applies the table. The module `cleanup` gathers the facts for it, and sends the requests.
+- We keep a child that must outlive its owner (`Retention.KEEP`), and any object that is not certainly ours
+  (`retention.is_deletable`).
+- If we keep a child, we also keep the child's Namespace.
+- A paused child is not deleted. If we have to delete it for a deleted owner, the owner waits for the pause to end.
+
+`plan_cleanup` applies the table. The module `cleanup` gathers the facts for it, and sends the requests. A `finalize`
+function can also have children pruned, and the module `pruning` then spares the same orphans.
 """
 
 from __future__ import annotations
@@ -106,13 +111,20 @@ def plan_cleanup(ending: Ending, owner: Owner, children: Sequence[Stored]) -> Cl
     if not owner.is_deleted:
         return CleanupPlan(retention.prunable(owner, children, ())[0])
     due = to_finalize(owner, children, has_opted_out=ending.has_opted_out)
-    delete = [child for child in due if not is_orphaned(ending, owner, child)]
-    in_doubt = [] if ending.policy else [child for child in due if is_orphaned(ending, owner, child)]
+    delete, orphans = split_off_orphans(ending, owner, due)
+    in_doubt = [] if ending.policy else orphans
     # Nothing would delete a paused child once the owner is gone, so the owner has to wait for that child. We delete no
     # other child meanwhile, because one of them may be the Namespace that contains the paused child.
     if paused := [child.id for child in delete if is_paused(child.obj)]:
         return CleanupPlan((), in_doubt, min(paused))
     return CleanupPlan(delete, in_doubt)
+
+
+def split_off_orphans(ending: Ending, owner: Owner, children: Sequence[Stored]) -> tuple[list[Stored], list[Stored]]:
+    """Split `children` into those that may be deleted, and the orphans together with the Namespaces that hold them."""
+    orphans = retention.with_namespaces([child for child in children if is_orphaned(ending, owner, child)], children)
+    spared = {child.id for child in orphans}
+    return [child for child in children if child.id not in spared], orphans
 
 
 def is_orphaned(ending: Ending, owner: Owner, child: Stored) -> bool:

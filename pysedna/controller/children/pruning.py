@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from pysedna.controller.children import retention
-from pysedna.controller.children.ending import Ending, is_orphaned
+from pysedna.controller.children.ending import Ending, split_off_orphans
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retention import Stored
 from pysedna.controller.children.tracking import ChildId, Owner
@@ -18,6 +18,9 @@ class PruningPlan(NamedTuple):
     delete: Sequence[Stored] = ()
     left: Sequence[Stored] = ()
     """The children that we keep and report to the user, such as PersistentVolumeClaims."""
+
+
+_NOTHING = PruningPlan()
 
 
 def plan_pruning(
@@ -38,7 +41,7 @@ def plan_pruning(
     :param only_obstacles: delete only the children that block the write of a desired child
     """
     if not (undesired := [stored[child] for child in stored if child not in desired]):
-        return PruningPlan()
+        return _NOTHING
     # The server may show one object under two ids, for example in two API groups. Do not prune a desired child under
     # its other id.
     uids = {outcome.stored.uid for outcome in desired.values() if outcome.stored is not None}
@@ -50,4 +53,4 @@ def plan_pruning(
     # keep the old child, or else both children would be lost.
     is_leaving = any(each.stored is not None and each.stored.deletion_timestamp for each in desired.values())
     delete = retention.deletable_now(obsolete, unwritten, only_obstacles=only_obstacles, keep_data=is_leaving)
-    return PruningPlan([child for child in delete if not is_orphaned(ending, owner, child)], left)
+    return PruningPlan(split_off_orphans(ending, owner, delete)[0], left)

@@ -134,3 +134,9 @@ def test_late_children_are_expected_only_if_we_would_have_to_delete_them(deletio
     assert expects_late_children(ending, OWNER, has_unanswered_creation=False)
     assert not expects_late_children(ending, DELETED, has_unanswered_creation=False)
     assert expects_late_children(ending, DELETED, has_unanswered_creation=True) is (deletion not in (ORPHAN, UNKNOWN))
+
+
+def test_the_namespace_of_a_child_that_is_kept_in_doubt_is_kept_too() -> None:
+    children = [child(NAMESPACE, "other", prune=True), changed(child(STATEFUL_SET, "other/database"), DELETES_CLAIMS)]
+    plan = plan_cleanup(Ending(UNCONTRADICTED, has_opted_out=True), DELETED, children)
+    assert (plan.delete, len(plan.in_doubt)) == ([], 2)
