@@ -16,7 +16,7 @@ from pysedna.cli.operator.hints import crd_line, field_hints
 from pysedna.cli.operator.manifests.objects import Declarations, Instance, instances
 from pysedna.cli.operator.manifests.options import Options
 from pysedna.cli.operator.manifests.reconcilers import Owned
-from pysedna.controller import Controller, LeaderElection, Manager, Permission
+from pysedna.controller import LeaderElection, Manager, Permission
 from pysedna.controller.manager.own_crds import crds_in, defines, own_crds
 from pysedna.controller.rbac.resources import GroupResource, Resources
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
@@ -45,7 +45,6 @@ def declarations_of(module: ControllerModule, options: Options, *, warn: bool = 
         first.conversions(),
         owned=_owned(first),
         finalized=_finalized(first, crds, permissions),
-        reported=[controller.cache.kind for controller in first.controllers() if _reports_on_all(controller)],
         optional=[cache.kind for each in first.controllers() for cache in each.caches if cache.options.optional],
     )
 
@@ -74,14 +73,6 @@ def _owned(manager: Manager) -> Owned:
         for controller in manager.controllers()
         if isinstance(controller.reconciler, ObjectReconciler)
     }
-
-
-def _reports_on_all(controller: Controller) -> bool:
-    """Return whether `controller` writes a status to every object of its kind in the watched namespaces."""
-    handler, cache = controller.reconciler, controller.cache.options
-    if not isinstance(handler, ObjectReconciler) or cache.labels or cache.fields:
-        return False
-    return handler.spec.reports_status and handler.spec.manages is None
 
 
 def _without_version(kind: Kind) -> str:

@@ -7,7 +7,6 @@ exactly what is applied to the cluster.
 from __future__ import annotations
 
 import base64
-import copy
 import hashlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -18,7 +17,6 @@ from pysedna.cli.operator.manifests import argocd, monitoring, reconcilers
 from pysedna.cli.operator.manifests.options import Options
 from pysedna.cli.operator.run import lease_name
 from pysedna.controller import Conversion, Permission, Webhook, rbac_manifests
-from pysedna.controller.manager.own_crds import defines
 from pysedna.controller.rbac.permission import RBAC_GROUP
 from pysedna.controller.rbac.resources import GroupResource, Resources
 from pysedna.controller.webhooks.configurations import PORT, webhook_configurations
@@ -34,9 +32,6 @@ _HTTP_PORT = 8080
 _CERTIFICATE_DIRECTORY = "/etc/webhook"
 _MAX_NAME = 63  # the maximum length of a label value
 _APP, _INSTANCE = "app.kubernetes.io/name", "app.kubernetes.io/instance"
-_CONSTRAINTS = frozenset(
-    ("required", "minimum", "minProperties", "oneOf", "anyOf", "allOf", "x-kubernetes-validations")
-)
 _NEEDED_TO_START = {
     *(("v1", kind) for kind in ("Pod", "Secret", "Service")),
     *(("apps/v1", kind) for kind in ("Deployment", "ReplicaSet")),
@@ -55,8 +50,6 @@ class Declarations:
     owned: reconcilers.Owned = field(default_factory=dict)
     finalized: Sequence[GroupResource] = ()
     """The kinds in `crds` whose objects may get a finalizer."""
-    reported: Sequence[GroupVersionKind] = ()
-    """The kinds of which every object gets a status from a reconciler."""
     optional: Sequence[GroupVersionKind] = ()
     """The cached kinds that the API server need not serve."""
 
@@ -105,7 +98,7 @@ def objects_of(declared: Declarations, options: Options, ca: bytes | None = None
     if ca is not None:
         service["caBundle"] = base64.b64encode(ca).decode()
     crds = with_conversion_webhook(declared.crds, declared.conversions, service)
-    crds = [with_keep_annotations(_with_initial_status(crd, declared.reported)) for crd in crds]
+    crds = [with_keep_annotations(crd) for crd in crds]  # a CRD may be written by hand
     resources = Resources(crds)
     configurations = webhook_configurations(
         declared.webhooks,
@@ -211,24 +204,6 @@ def _namespace(name: str) -> Json:
     return with_keep_annotations(
         {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}}
     )
-
-
-def _with_initial_status(crd: Json, reported: Sequence[GroupVersionKind]) -> Json:
-    """Return `crd` with the default ``observedGeneration: 0`` in the status, if its kind is in `reported`.
-
-    For kstatus, an object without a status is ready. So Helm and Flux would report success if they looked at a new
-    object before the operator did.
-    """
-    if not any(defines(crd, kind) for kind in reported):
-        return crd
-    crd = copy.deepcopy(crd)
-    for version in crd["spec"]["versions"]:
-        status = version.get("schema", {}).get("openAPIV3Schema", {}).get("properties", {}).get("status", {})
-        field = status.get("properties", {}).get("observedGeneration")
-        # The server rejects a CRD whose default violates the schema.
-        if field is not None and _CONSTRAINTS.isdisjoint({*status, *field}):
-            status.setdefault("default", {"observedGeneration": 0})
-    return crd
 
 
 def _user_roles(crds: Sequence[Json], name: str) -> Iterator[Json]:
