@@ -235,3 +235,12 @@ def test_every_relative_link_has_a_target(document: Path) -> None:
     targets = re.findall(r"\]\((?!https?://|#)([^)#\s]+)", document.read_text())
     missing = [target for target in targets if not (document.parent / target).exists()]
     assert missing == []
+
+
+def test_each_documented_label_and_annotation_survives_flux() -> None:
+    """Flux removes the fields of every field manager whose name starts with "kubectl". Flux does not apply pods."""
+    pages = [*DOCUMENTS, *(ROOT / "examples").rglob("*.md")]
+    text = "\n".join(page.read_text() for page in pages).replace("\\\n", " ")
+    commands = re.findall(r"kubectl (?:annotate|label) (?!pod |node )[^`\n]*\w/[\w-]+=[^`\n]*", text)
+    assert commands
+    assert [command for command in commands if not re.search(r"--field-manager[= ](?!kubectl)", command)] == []
