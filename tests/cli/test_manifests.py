@@ -423,3 +423,43 @@ def test_an_error_says_that_an_option_is_a_saved_one() -> None:
     assert "options.yaml" not in manifests("--namespace=A", code=2)
     options.write_text(options.read_text().replace("- a", "- A"))
     assert "(--namespace comes from manifests/options.yaml; change or remove" in manifests(code=2)
+
+
+def test_no_deployment_tool_deletes_a_crd_or_the_namespace_even_if_the_crd_is_written_by_hand() -> None:
+    FILE.write_text(PLAIN + 'CRD["metadata"]["annotations"] = {"argocd.argoproj.io/sync-options": "Replace=true"}\n')
+    manifests()
+    [crd], [namespace] = objects("CustomResourceDefinition"), objects("Namespace")
+    for annotations in (crd["metadata"]["annotations"], namespace["metadata"]["annotations"]):
+        assert annotations["helm.sh/resource-policy"] == "keep"
+        assert annotations["kustomize.toolkit.fluxcd.io/prune"] == "disabled"
+        assert annotations["argocd.argoproj.io/sync-options"].endswith("Delete=false,Prune=false")
+    assert crd["metadata"]["annotations"]["argocd.argoproj.io/sync-options"].startswith("Replace=true,")
+
+
+@pytest.mark.parametrize(
+    ("role", "verbs"),
+    [("view", {"get", "list", "watch"}), *((role, {"list", "create", "delete"}) for role in ("edit", "admin"))],
+)
+def test_the_built_in_roles_get_the_namespaced_kinds_but_cannot_write_a_status(role: str, verbs: set[str]) -> None:
+    FILE.write_text(PLAIN + 'SEA = crd(type("Sea", (Fish,), {}), namespaced=False)\n')
+    manifests()
+    label = f"rbac.authorization.k8s.io/aggregate-to-{role}"
+    rules = [
+        rule for each in objects("ClusterRole") if label in each["metadata"].get("labels", {}) for rule in each["rules"]
+    ]
+    granted = {(resource, verb) for rule in rules for resource in rule["resources"] for verb in rule["verbs"]}
+    assert {resource for resource, _ in granted} == {"fish", "fish/status"}
+    assert {("fish", verb) for verb in verbs} <= granted
+    assert (("fish", "patch") in granted, ("fish/status", "patch") in granted) == (role != "view", False)
+
+
+def test_monitoring_and_the_health_rule_are_written_only_on_request() -> None:
+    manifests()
+    assert (objects("PodMonitor"), objects("PrometheusRule"), (FOLDER / "argocd-cm.yaml").exists()) == ([], [], False)
+    manifests("--prometheus --argocd")
+    [monitor], [deployment], [_] = map(objects, ("PodMonitor", "Deployment", "PrometheusRule"))
+    assert monitor["spec"]["selector"]["matchLabels"].items() <= deployment["spec"]["selector"]["matchLabels"].items()
+    assert [*yaml.load((FOLDER / "argocd-cm.yaml").read_text())["data"]] == [
+        "resource.customizations.health.example.com_Fish"
+    ]
+    assert not objects("ConfigMap")  # applying or pruning Argo CD's own ConfigMap would destroy its other settings
