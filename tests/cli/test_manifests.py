@@ -60,6 +60,11 @@ def objects(kind: str) -> list[dict[str, Any]]:
     return [each for name in names for each in yaml.load_all((FOLDER / name).read_text()) if each["kind"] == kind]
 
 
+def own_cluster_roles() -> list[dict[str, Any]]:
+    """Return the ClusterRoles of the operator itself, without the roles for its users."""
+    return [each for each in objects("ClusterRole") if "labels" not in each["metadata"]]
+
+
 def containers() -> list[dict[str, Any]]:
     return [each["spec"]["template"]["spec"]["containers"][0] for each in objects("Deployment")]
 
@@ -72,7 +77,7 @@ def test_a_controller_gets_a_namespace_its_crd_roles_and_a_deployment() -> None:
     manifests()
     assert [each["metadata"]["name"] for each in objects("Namespace")] == ["fish-farm-system"]
     assert [each["metadata"]["name"] for each in objects("CustomResourceDefinition")] == ["fish.example.com"]
-    [cluster_role], [role] = objects("ClusterRole"), objects("Role")
+    [cluster_role], [role] = own_cluster_roles(), objects("Role")
     assert {"fish", "fish/status", "configmaps"} < {
         name for rule in cluster_role["rules"] for name in rule["resources"]
     }
@@ -84,7 +89,7 @@ def test_a_controller_gets_a_namespace_its_crd_roles_and_a_deployment() -> None:
 def test_limited_namespaces_get_roles_and_no_cluster_role() -> None:
     manifests("-n pond -n lake --install-namespace tools")
     assert [role["metadata"]["namespace"] for role in objects("Role")] == ["lake", "pond", "tools"]
-    assert not objects("ClusterRole") + objects("Namespace")
+    assert not own_cluster_roles() + objects("Namespace")
     [container] = containers()
     assert {"--namespace=lake", "--namespace=pond"} < set(container["args"])
 
@@ -136,7 +141,7 @@ def test_cert_manager_issues_the_certificate_that_the_pods_mount_and_the_server_
     FILE.write_text(source)
     manifests("--name fish")
     [caller], [service], [deployment], [ca, certificate] = map(objects, (kind, "Service", "Deployment", "Certificate"))
-    assert caller["metadata"]["annotations"] == {INJECT: "{namespace}/{name}".format_map(certificate["metadata"])}
+    assert caller["metadata"]["annotations"][INJECT] == "{namespace}/{name}".format_map(certificate["metadata"])
     assert certificate["spec"]["dnsNames"] == ["{name}.{namespace}.svc".format_map(service["metadata"])]
     issuers = {each["metadata"]["name"]: each["spec"] for each in objects("Issuer")}
     assert issuers[certificate["spec"]["issuerRef"]["name"]] == {"ca": {"secretName": ca["spec"]["secretName"]}}
@@ -186,11 +191,11 @@ def test_the_check_remembers_the_options_in_any_directory(
 def test_an_option_stays_until_it_is_replaced_or_deleted() -> None:
     manifests("--image fish:2 --namespace pond")
     manifests("--image fish:3")
-    assert (containers()[0]["image"], objects("ClusterRole")) == ("fish:3", [])
+    assert (containers()[0]["image"], own_cluster_roles()) == ("fish:3", [])
     saved = FOLDER / "options.yaml"
     saved.write_text(saved.read_text().replace("namespace:\n- pond\n", ""))
     manifests()
-    assert objects("ClusterRole")
+    assert own_cluster_roles()
     saved.write_text(saved.read_text() + "replicas: 3\n")
     assert "manifests/options.yaml: Object contains unknown field `replicas`" in manifests(code=2)
 
