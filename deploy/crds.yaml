@@ -137,6 +137,10 @@ spec:
                   required:
                   - type
                   - status
+              observedGeneration:
+                type: integer
+                minimum: 0
+                format: int64
               disconnectedNodes:
                 type: array
                 items:
@@ -154,6 +158,8 @@ spec:
                   required:
                   - name
                   - since
+            default:
+              observedGeneration: 0
           apiVersion:
             type: string
           kind:
@@ -325,6 +331,12 @@ spec:
                 - sites
                 - updatedSites
                 - progress
+              observedGeneration:
+                type: integer
+                minimum: 0
+                format: int64
+            default:
+              observedGeneration: 0
           apiVersion:
             type: string
           kind:
@@ -944,6 +956,8 @@ spec:
                   required:
                   - name
                   - since
+            default:
+              observedGeneration: 0
           apiVersion:
             type: string
           kind:
@@ -1573,6 +1587,8 @@ spec:
                   required:
                   - name
                   - since
+            default:
+              observedGeneration: 0
           apiVersion:
             type: string
           kind:
@@ -2368,6 +2384,7 @@ spec:
                     A condition of one stage of a learning job.
 
                     The types are Waiting, Ready, Starting, Running, Completed and Failed. `data` is a string that contains JSON.
+                    The conditions Ready and Stalled with the stage Summary describe the whole job.
                   type: object
                   properties:
                     type:
@@ -2400,6 +2417,7 @@ spec:
                       enum:
                       - Deploy
                       - Eval
+                      - Summary
                       - Train
                       type: string
                     data:
@@ -2444,6 +2462,8 @@ spec:
                   required:
                   - name
                   - since
+            default:
+              observedGeneration: 0
           apiVersion:
             type: string
           kind:
@@ -3105,6 +3125,7 @@ spec:
                     A condition of one stage of a learning job.
 
                     The types are Waiting, Ready, Starting, Running, Completed and Failed. `data` is a string that contains JSON.
+                    The conditions Ready and Stalled with the stage Summary describe the whole job.
                   type: object
                   properties:
                     type:
@@ -3137,6 +3158,7 @@ spec:
                       enum:
                       - Deploy
                       - Eval
+                      - Summary
                       - Train
                       type: string
                     data:
@@ -3237,6 +3259,8 @@ spec:
                 - AIModels
                 - AIClasses
                 - samples
+            default:
+              observedGeneration: 0
           apiVersion:
             type: string
           kind:
@@ -3955,6 +3979,8 @@ spec:
                   required:
                   - type
                   - status
+            default:
+              observedGeneration: 0
           apiVersion:
             type: string
           kind:
@@ -4507,6 +4533,8 @@ spec:
                   required:
                   - type
                   - status
+            default:
+              observedGeneration: 0
           apiVersion:
             type: string
           kind:
@@ -4911,6 +4939,8 @@ spec:
                   required:
                   - key
                   - value
+            default:
+              observedGeneration: 0
           apiVersion:
             type: string
           kind:
@@ -5372,6 +5402,8 @@ spec:
                   required:
                   - type
                   - status
+            default:
+              observedGeneration: 0
           apiVersion:
             type: string
           kind:
@@ -5843,6 +5875,8 @@ spec:
                   required:
                   - type
                   - status
+            default:
+              observedGeneration: 0
           apiVersion:
             type: string
           kind:

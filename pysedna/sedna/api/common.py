@@ -8,6 +8,7 @@ not read reach the pods unchanged.
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
 from typing import Annotated, Any, Literal, TypeAlias
 
 import msgspec
@@ -81,7 +82,7 @@ class HardExampleMining(Base, frozen=True, kw_only=True):
 
 
 class Condition(Base, frozen=True, kw_only=True):
-    """A condition of an object."""
+    """A condition of an object. All kinds have the type Ready, and Stalled during a failure that no retry repairs."""
 
     type: str
     status: ConditionStatus
@@ -90,6 +91,23 @@ class Condition(Base, frozen=True, kw_only=True):
     reason: str | None = None
     message: str | None = None
     observed_generation: Int64 | None = None
+
+
+READY, STALLED = "Ready", "Stalled"
+SUMMARY = "Summary"  # the stage of these two conditions in a learning job, where every condition must have a stage
+
+
+def is_summary(condition: Mapping[str, Any]) -> bool:
+    """Return whether a condition is Ready or Stalled, the two conditions that summarize a status for other tools.
+
+    The stages of a learning job have conditions of the type Ready too. Those conditions are not part of the summary.
+    """
+    return condition.get("type") in (READY, STALLED) and condition.get("stage", SUMMARY) == SUMMARY
+
+
+def without_summary(conditions: Iterable[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
+    """Return the conditions that are specific to the object's kind."""
+    return [condition for condition in conditions if not is_summary(condition)]
 
 
 class ReferenceCondition(Condition, frozen=True, kw_only=True):

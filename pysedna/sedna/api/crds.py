@@ -108,13 +108,10 @@ def _generate() -> bytes:
 
 
 def _definition(kind: str, type_: type[CustomResource]) -> dict[str, Any]:
-    definition = crd(
+    return crd(
         type_,
         short_names=[_SHORT_NAMES[kind]] if kind in _SHORT_NAMES else [],
         categories=[CATEGORY],
         columns=_COLUMNS.get(kind, _SERVICE if kind.endswith("Service") else _JOB),
         wide_columns=_WIDE_COLUMNS.get(kind, {"Message": ".status.message"}),
     )
-    # Remove the default value of `status`. As with Sedna's own CRDs, an object has no status until a manager writes it.
-    definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"].pop("default", None)
-    return definition

@@ -12,6 +12,7 @@ from pysedna.sedna.api.common import (
     Count,
     DisconnectedNode,
     Format,
+    Int64,
     Name,
     ReferenceCondition,
     Time,
@@ -47,6 +48,7 @@ class DatasetStatus(Base, frozen=True, kw_only=True):
     location: str | None = None
     update_time: Time | None = None
     conditions: list[ReferenceCondition] | None = None
+    observed_generation: Int64 | None = None
     disconnected_nodes: list[DisconnectedNode] | None = None
 
 

@@ -91,9 +91,10 @@ class LearningCondition(Condition, frozen=True, kw_only=True):
     """A condition of one stage of a learning job.
 
     The types are Waiting, Ready, Starting, Running, Completed and Failed. `data` is a string that contains JSON.
+    The conditions Ready and Stalled with the stage Summary describe the whole job.
     """
 
-    stage: Literal["Train", "Eval", "Deploy"]
+    stage: Literal["Train", "Eval", "Deploy", "Summary"]
     data: str | None = None
 
 

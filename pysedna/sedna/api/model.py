@@ -7,7 +7,7 @@ from typing import Literal
 import msgspec
 
 from pysedna.controller import CustomResource
-from pysedna.sedna.api.common import API_VERSION, Base, Count, Format, KeyValue, ReferenceCondition, Time, Url
+from pysedna.sedna.api.common import API_VERSION, Base, Count, Format, Int64, KeyValue, ReferenceCondition, Time, Url
 
 
 class ModelSpec(Base, frozen=True, kw_only=True):
@@ -35,6 +35,7 @@ class ModelStatus(Base, frozen=True, kw_only=True):
     metrics: list[KeyValue] | None = None
     conditions: list[ReferenceCondition] | None = None
     rollout: ModelRollout | None = None
+    observed_generation: Int64 | None = None
 
 
 class Model(CustomResource):

@@ -161,7 +161,7 @@ class EdgeLayer:
             for namespace in self._namespaces or [""]:
                 with suppress(InformersError):  # without the wait, a job may lose results and have to train again
                     found = self._client.resource(API_VERSION, kind).iterate(namespace=namespace or None)
-                    jobs |= {Key.of(job) for job in found if job.get("status")}
+                    jobs |= {Key.of(job) for job in found if "conditions" in (job.get("status") or {})}
         for _ in range(round(FIRST_CLAIMS / _POLL)):
             if self.claims.have_claimed(jobs) or stop.wait(_POLL):
                 return

@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, TypeAlias
 
 from informers.redaction import redact
+from pysedna.sedna.api.common import is_summary
 
 Condition: TypeAlias = Mapping[str, Any]
 
@@ -96,9 +97,10 @@ def put(
 def without_wait(condition: Condition) -> Condition:
     """Return a condition without its reason and message, which say what the job was waiting for.
 
-    A Failed condition is returned unchanged, because its reason explains the failure.
+    A Failed condition is returned unchanged, because its reason explains the failure. So are the conditions of the
+    summary, which belong to no stage.
     """
-    if condition.get("type") == FAILED or not condition.get("reason"):
+    if condition.get("type") == FAILED or is_summary(condition) or not condition.get("reason"):
         return condition
     return {name: value for name, value in condition.items() if name not in ("reason", "message")}
 

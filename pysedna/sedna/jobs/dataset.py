@@ -6,20 +6,20 @@ The message layer (`pysedna.sedna.edge`) sends each Dataset to its node, whose l
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Any
 
 from informers import Object
 from pysedna.controller import Context, Controller, Manager, Result
-from pysedna.sedna.api.common import DATASET
+from pysedna.sedna.api.common import DATASET, READY
 from pysedna.sedna.edge import EdgeSink, Key
 from pysedna.sedna.edge.claims import NOT_SENT, NullSink
 from pysedna.sedna.edge.locations import check_location
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.worker import Input
-from pysedna.sedna.jobs.reconcile.conditions import READY, find
+from pysedna.sedna.jobs.reconcile.conditions import PAUSED, find
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
-from pysedna.sedna.jobs.reconcile.references import PAUSED, USABLE, Readiness, ReferenceReporter, status
+from pysedna.sedna.jobs.reconcile.references import USABLE, Readiness, ReferenceReporter, status
+from pysedna.sedna.jobs.reconcile.verdicts import Verdict, blocked_by
 
 # How long to wait for a node to report the number of samples. A local controller reads the Dataset's file as soon as it
 # receives the Dataset, and then every 60 s.
@@ -34,14 +34,14 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
     def check(dataset: Object, stored: Mapping[str, Any]) -> Readiness:
         spec = dataset["spec"]
         if sink is None or isinstance(sink, NullSink):
-            return USABLE
+            return Readiness(USABLE)
         if spec["format"].lower() not in ("csv", "txt"):
-            return replace(USABLE, fields=_UNCOUNTED)
+            return Readiness(USABLE, _UNCOUNTED)
         if obstacle := check_location(spec["url"], spec.get("credentialName")):
             message = f"workers can use it, but its samples are not counted: {obstacle}"
-            return Readiness(True, "Usable", message, _UNCOUNTED)
+            return Readiness(Verdict(True, "Usable", message), _UNCOUNTED)
         if obstacle := sink.withheld(Key.of(dataset)):
-            return Readiness(False, NOT_SENT, obstacle, requeue_after=COUNT_SECONDS)
+            return Readiness(Verdict(False, NOT_SENT, obstacle), requeue_after=COUNT_SECONDS)
         delivered = sink.delivered_since(spec["nodeName"], Key.of(dataset))
         return _readiness(dataset, stored, 0.0 if delivered is None else manager.clock.now() - delivered)
 
@@ -52,16 +52,16 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
         problem = reporter.problem(seen, Input("spec.url", dataset=seen.name), context)
 
         def judge(stored: Mapping[str, Any]) -> Readiness:
-            return check(seen, stored) if problem is None else Readiness(False, problem.reason, problem.message)
+            return check(seen, stored) if problem is None else Readiness(blocked_by(problem))
 
-        if not reporter.report(seen, problem, context, lambda stored, now: status(seen, stored, judge(stored), now)):
+        if not reporter.report(seen, problem, context, lambda stored, now: status(seen, stored, judge(stored))):
             return None
         requeue_after = judge(seen.get("status") or {}).requeue_after
         return None if requeue_after is None else Result(requeue_after=requeue_after)
 
     def while_paused(obj: dict[str, Any], context: Context) -> None:
         seen = Object.from_dict(obj)
-        reporter.report(seen, None, context, lambda stored, now: status(seen, stored, PAUSED, now))
+        reporter.report(seen, None, context, lambda stored, now: status(seen, stored, Readiness(PAUSED)))
 
     return manager.reconciler(
         DATASET,
@@ -92,10 +92,10 @@ def _readiness(dataset: Object, stored: Mapping[str, Any], waited: float) -> Rea
     if has_moved and samples == (dataset.get("status") or {}).get("numberOfSamples"):
         samples = fields["numberOfSamples"] = None
     if samples:
-        return Readiness(True, "Counted", f"node {node} has counted the samples", fields)
+        return Readiness(Verdict(True, "Counted", f"node {node} has counted the samples"), fields)
     was_empty = (find(stored.get("conditions") or (), READY) or {}).get("reason") == NO_SAMPLES
     if not has_moved and (samples == 0 or was_empty or waited >= COUNT_SECONDS):
         message = f"node {node} reports no samples in {url}: the file is missing, unreadable or empty"
-        return Readiness(False, NO_SAMPLES, message, fields)
+        return Readiness(Verdict(False, NO_SAMPLES, message), fields)
     message = f"waiting for the local controller of node {node} to count the samples"
-    return Readiness("Unknown", "NotCounted", message, fields, requeue_after=max(1.0, COUNT_SECONDS - waited))
+    return Readiness(Verdict("Unknown", "NotCounted", message), fields, requeue_after=max(1.0, COUNT_SECONDS - waited))

@@ -17,6 +17,7 @@ from informers import Object
 from informers.objects import CRASH_LOOP, container_statuses, failure_message, rfc3339, unix_time
 from informers.redaction import redact
 from pysedna.controller import is_paused
+from pysedna.sedna.api.common import without_summary
 from pysedna.sedna.api.learning import TrainTrigger
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.claims import NOT_SENT
@@ -107,7 +108,7 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
     :param now: the current Unix time.
     """
     status = obj.get("status") or {}
-    stored = status.get("conditions") or ()
+    stored = without_summary(status.get("conditions") or ())
     created = str(obj.creation_timestamp or "")
     mine = [pod for pod in pods if pod.labels.get(labels.uid_label(obj.kind)) == obj.uid]
     if status.get("phase") == "Running" and not status.get("reason") and not has_new_spec(obj):

@@ -209,7 +209,7 @@ def rollout_problem(live: Object) -> Problem | None:
     state = readiness(live)
     message = f"Deployment {live.name}: {state.message}"
     if state.state == "Failed":
-        return Problem("ProgressDeadlineExceeded", message)
+        return Problem(problems.PROGRESS_DEADLINE_EXCEEDED, message)
     return Problem("FailedCreate", message) if state.message.startswith("FailedCreate") else None
 
 

@@ -13,7 +13,7 @@ import msgspec
 
 from informers import Object
 from pysedna.sedna.api import JobWorker
-from pysedna.sedna.api.common import Base
+from pysedna.sedna.api.common import Base, without_summary
 from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
 
 S = TypeVar("S", bound=Base)
@@ -36,9 +36,9 @@ class Job(Generic[S]):
 
     @property
     def conditions(self) -> Sequence[Mapping[str, Any]]:
-        """The conditions of the status, in their order."""
+        """The conditions of the status in their order, without the summary."""
         found = self.status.get("conditions")
-        return found if isinstance(found, Sequence) else ()
+        return without_summary(found) if isinstance(found, Sequence) else ()
 
 
 def read_job(obj: Object, spec: type[S]) -> Job[S] | Problem:

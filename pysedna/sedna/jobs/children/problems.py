@@ -6,7 +6,7 @@ A problem is returned, not raised. It is reported as a condition and an event of
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from informers import ApiError, BadRequestError, ForbiddenError, InvalidError
 from pysedna.controller import FailedWrite, OwnershipConflict
@@ -36,6 +36,7 @@ NAME_TAKEN = "NameTaken"
 OLD_WORKERS = "OldWorkersRunning"
 REJECTED = "WorkerRejected"
 EVICTED = "WorkerEvicted"
+PROGRESS_DEADLINE_EXCEEDED = "ProgressDeadlineExceeded"
 SERVER_ERROR = "ServerError"
 AUTOSCALING_UNAVAILABLE = "AutoscalingUnavailable"
 INVALID_ANNOTATION = "InvalidAnnotation"
@@ -53,22 +54,25 @@ class Problem:
     """Something that keeps the workers of a job from running.
 
     `reason` is a machine-readable word, such as "ModelNotFound". `message` says what is wrong and what to change.
+    `is_outdated` says that the problem belongs to a version that an edit has replaced, so the problem may end without
+    another edit.
     """
 
     reason: str
     message: str
+    is_outdated: bool = False
 
 
 def combine(results: Iterable[Problem | None]) -> Problem | None:
     """Merge problems into one Problem, or return None if there are no problems.
 
-    The result has the reason of the first problem, and the messages of all problems without duplicates.
+    The result is the first problem, with the messages of all problems without duplicates.
     """
     problems = [problem for problem in results if problem is not None]
     if not problems:
         return None
     messages = list(dict.fromkeys(problem.message for problem in problems))
-    return Problem(problems[0].reason, "; ".join(messages))
+    return replace(problems[0], message="; ".join(messages))
 
 
 def of_failed_write(write: FailedWrite) -> Problem | None:

@@ -43,8 +43,15 @@ from pysedna.sedna.jobs.learning.checks import check_references, check_results, 
 from pysedna.sedna.jobs.learning.rounds import RoundInputs, is_based_on, seconds_left, step
 from pysedna.sedna.jobs.learning.trigger import is_met, training_samples
 from pysedna.sedna.jobs.learning.workers import INFERENCE, current_store
-from pysedna.sedna.jobs.reconcile import desired_children
-from pysedna.sedna.jobs.reconcile.conditions import PAUSE, ConditionUpdate, StatusChange, StatusEvent, status_message
+from pysedna.sedna.jobs.reconcile import desired_children, verdicts
+from pysedna.sedna.jobs.reconcile.conditions import (
+    PAUSE,
+    PAUSED,
+    ConditionUpdate,
+    StatusChange,
+    StatusEvent,
+    status_message,
+)
 from pysedna.sedna.jobs.reconcile.evictions import FIRST_DELAY
 from pysedna.sedna.jobs.reconcile.inputs import away_from_dataset
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle, Plan
@@ -56,6 +63,7 @@ WAITS = (WAITING_FOR_SAMPLES, WAITING_FOR_NODE, DATASET_SHRUNK, AWAY_FROM_DATASE
 
 These reasons have the lowest priority. If the job also has another problem, the status shows that problem instead.
 """
+_HARMLESS = (WAITING_FOR_SAMPLES, WAITING_FOR_NODE, AWAY_FROM_DATASET, "WorkersStarting", "WaitingForResult")
 
 
 class LearnsInRounds(Lifecycle):
@@ -122,7 +130,7 @@ class LearnsInRounds(Lifecycle):
         has_problem = (problem is not None and problem.reason not in NORMAL) or last.get("type") == stages.FAILED
         is_new = has_problem and detail != (before.get("reason", ""), before.get("message", ""))
         events += [StatusEvent("Warning", *detail)] if is_new else []
-        return StatusChange(fields, conditions, [*events, *_overwrite_warning(job, found)])
+        return StatusChange(fields, conditions, [*events, *_overwrite_warning(job, found)], _verdict(last, blocker))
 
     def reject(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
         """Return the conditions of a job whose spec cannot be decoded."""
@@ -130,12 +138,22 @@ class LearnsInRounds(Lifecycle):
 
     def pause(self, conditions: Sequence[Condition], now: str) -> StatusChange:
         """Set the reason of the last condition to Paused. The state is kept, so that the job can resume from it."""
-        return StatusChange(conditions=self.reject(conditions, PAUSE, now)[0])
+        return StatusChange(conditions=self.reject(conditions, PAUSE, now)[0], verdict=PAUSED)
 
     def phase(self, conditions: Sequence[Condition]) -> object:
         """Return the job's state together with the data that identifies the current round."""
         base = newest(conditions, stages.TRAIN, stages.WAITING) or {}
         return state(conditions), base.get("data")
+
+
+def _verdict(last: Condition, blocker: Problem | None) -> verdicts.Verdict:
+    """Return the verdict on a job with this last condition. A failed stage is retried, so it does not stall the job."""
+    reason, message = last.get("reason", ""), last.get("message", "")
+    if last.get("type") == stages.FAILED:
+        return verdicts.Verdict(False, reason or stages.FAILED, message)
+    if reason in _HARMLESS:
+        return verdicts.Verdict(True, reason, message)
+    return verdicts.of_workers(blocker or (Problem(reason, message) if reason else None), are_running=True)
 
 
 def round_inputs(job: Job[Any], workers: Iterable[Worker], found: ResolvedReferences) -> RoundInputs:
@@ -370,7 +388,12 @@ def _worker_problem(snapshot: JobSnapshot) -> Problem | None:
     """Return why the workers are not running, or None if no reason is known."""
     job, observed = snapshot.job, snapshot.observed
     pods = list(observed.of(POD).values())
-    blockers = [blocker for pod in pods if (blocker := pod_problem(pod)) is not None]
+    current = {each.spec_hash for each in snapshot.workloads if each.name not in snapshot.replacements.behind}
+    blockers = [
+        replace(blocker, is_outdated=labels.spec_hash_of(pod, job.kind) not in current)
+        for pod in pods
+        if (blocker := pod_problem(pod)) is not None
+    ]
     waits = [detail for pod in pods if (detail := pending_message(pod))]
     for workload in snapshot.workloads:
         if not any(pod_state(pod) in (PodState.RUNNING, PodState.SUCCEEDED) for pod in observed.pods_of(workload, job)):

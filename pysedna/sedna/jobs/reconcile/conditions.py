@@ -4,21 +4,27 @@ Local controllers write to the same list of conditions as the job's controller, 
 condition types that it owns. As in upstream Sedna, a condition has two timestamps, lastHeartbeatTime and
 lastTransitionTime. Neither timestamp is updated if the condition is unchanged. This avoids needless status writes, each
 of which would wake all watchers of the job.
+
+The conditions Ready and Stalled summarize the status (see `verdicts`). They come first in the list, because Sedna's
+programs and `kubectl get` read the state of a job from its last condition.
 """
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any, Literal, Self
 
 from informers import Object
 from informers.redaction import redact
 from pysedna import controller
-from pysedna.controller import Context, EventRecorder
+from pysedna.controller import Context, EventRecorder, rfc3339
+from pysedna.sedna.api.common import READY, STALLED, SUMMARY, is_summary, without_summary
 from pysedna.sedna.jobs.children.problems import NORMAL, Problem
+from pysedna.sedna.jobs.reconcile.verdicts import Verdict
 
-READY = "Ready"
 PENDING = "Pending"
 RUNNING = "Running"
 TRAINING = "Training"
@@ -27,6 +33,7 @@ COMPLETED = "Completed"
 FAILED = "Failed"
 SPEC_CHANGED = "SpecChanged"
 PAUSE = Problem("Paused", "nothing is checked or changed until the annotation pysedna.io/paused is removed")
+PAUSED = Verdict("Unknown", PAUSE.reason, PAUSE.message)
 
 MESSAGE_LIMIT = 32768  # as in metav1.Condition
 
@@ -50,12 +57,14 @@ ConditionUpdate = tuple[list[Condition], list[StatusEvent]]
 class StatusChange:
     """The desired fields and conditions of a status, and the events to record when the status has been written.
 
-    A field whose value in `fields` is None is removed from the status.
+    A field whose value in `fields` is None is removed from the status. `verdict` becomes the conditions Ready
+    and Stalled. If `verdict` is None, these two conditions stay as they are.
     """
 
     fields: Mapping[str, Any] = field(default_factory=dict)
     conditions: Sequence[Condition] = ()
     events: Sequence[StatusEvent] = ()
+    verdict: Verdict | None = None
 
     def without(self, name: str) -> Self:
         """Return a copy of this change that leaves the status field `name` untouched."""
@@ -67,15 +76,36 @@ def update_status(
 ) -> None:
     """Call `compute` with the latest status, and write the returned StatusChange. Then record its events."""
     events: list[StatusEvent] = []
+    now = rfc3339(time.time())
 
     def update(latest: dict[str, Any]) -> None:
         change = compute(latest["status"])
         events[:] = change.events
-        latest["status"] = {**latest["status"], **change.fields, "conditions": [*change.conditions]}
+        conditions = conditions_to_store(latest["status"].get("conditions") or (), change, now)
+        latest["status"] = {**latest["status"], **change.fields, "conditions": conditions}
 
     if context.update_status(update):
         for event in events:
             recorder.event(seen, event.type, event.reason, event.message)
+
+
+def conditions_to_store(stored: Sequence[Condition], change: StatusChange, now: str) -> list[Condition]:
+    """Return the summary for the verdict of a change, followed by the other conditions of the change."""
+    verdict, others = change.verdict, without_summary(change.conditions)
+    summary = [condition for condition in stored if is_summary(condition)]
+    if verdict is None:
+        return [*summary, *others]
+    summary = [{name: value for name, value in condition.items() if name != "stage"} for condition in summary]
+    put = partial(
+        set_condition, now=now, reason=verdict.reason, message=verdict.message, observed_generation=verdict.generation
+    )
+    summary = put(summary, READY, verdict.ready)
+    if verdict.is_stalled:
+        summary = put(summary, STALLED, True)
+    else:
+        summary = [condition for condition in summary if condition["type"] != STALLED]
+    stage = {"stage": SUMMARY} if any("stage" in condition for condition in others) else {}
+    return [*({**condition, **stage} for condition in summary), *others]
 
 
 def problem_fields(problem: Problem | None) -> dict[str, Any]:

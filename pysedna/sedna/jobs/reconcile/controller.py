@@ -67,6 +67,7 @@ from pysedna.sedna.jobs.reconcile import (
     pod_upkeep,
     preparation,
     rollouts,
+    verdicts,
 )
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, problem_fields, update_status
 from pysedna.sedna.jobs.reconcile.evictions import Evictions
@@ -448,7 +449,8 @@ class JobReconciler(Generic[S]):
     def _report_invalid(self, seen: Object, problem: Problem, now: str, context: Context) -> None:
         def status(stored: Mapping[str, Any]) -> StatusChange:
             conditions, events = self._lifecycle.reject(stored.get("conditions") or (), problem, now)
-            return StatusChange({"observedGeneration": seen.generation, **problem_fields(problem)}, conditions, events)
+            fields = {"observedGeneration": seen.generation, **problem_fields(problem)}
+            return StatusChange(fields, conditions, events, verdicts.blocked_by(problem))
 
         update_status(context, self._recorder, seen, status)
 

@@ -33,6 +33,7 @@ from pysedna.sedna.jobs.children.pod_state import (
 )
 from pysedna.sedna.jobs.children.problems import AWAY_FROM_DATASET, INPUTS_CHANGED, Problem, combine
 from pysedna.sedna.jobs.children.workload import Workload
+from pysedna.sedna.jobs.reconcile import verdicts
 from pysedna.sedna.jobs.reconcile.conditions import (
     COMPLETED,
     FAILED,
@@ -208,10 +209,22 @@ def status(snapshot: JobSnapshot, types: ConditionTypes) -> StatusChange:
     """Compute the status of a job."""
     job, now = snapshot.job, snapshot.now
     if types.is_finished(job.conditions):
-        return _final_status(job, snapshot.observed, types, now)
-    progress = Progress(snapshot)
-    change = _status_of_run(snapshot, progress, types)
-    return replace(change, fields={**change.fields, **_input_fields(snapshot, progress)})
+        change = _final_status(job, snapshot.observed, types, now)
+    else:
+        progress = Progress(snapshot)
+        change = _status_of_run(snapshot, progress, types)
+        change = replace(change, fields={**change.fields, **_input_fields(snapshot, progress)})
+    return replace(change, verdict=_final_verdict(change.conditions, types) or change.verdict)
+
+
+def _final_verdict(conditions: Sequence[Condition], types: ConditionTypes) -> verdicts.Verdict | None:
+    """Return the verdict on a finished job, or None if the job has not finished."""
+    if is_true(conditions, types.complete):
+        return verdicts.COMPLETE
+    if not is_true(conditions, FAILED):
+        return None
+    end = find(conditions, FAILED) or {}
+    return verdicts.failed_with(Problem(end.get("reason") or FAILED, end.get("message", "")))
 
 
 def _input_fields(snapshot: JobSnapshot, progress: Progress) -> dict[str, Any]:
@@ -231,7 +244,7 @@ def _status_of_run(snapshot: JobSnapshot, progress: Progress, types: ConditionTy
     away = away_from_dataset(replace(snapshot, workloads=progress.workloads))
     for type, warning in ((INPUTS_CHANGED, snapshot.outdated), (AWAY_FROM_DATASET, away)):
         conditions, events = report(change.conditions, type, warning, now=now)
-        change = StatusChange(change.fields, conditions, [*change.events, *events])
+        change = replace(change, conditions=conditions, events=[*change.events, *events])
     return change
 
 
@@ -247,16 +260,18 @@ def _active_status(
     job: Job[Any], progress: Progress, types: ConditionTypes, problem: Problem | None, now: str
 ) -> StatusChange:
     waiting = _wait_reason(progress)
+    shown = combine([problem, waiting])
     fields = {
         **progress.counts,
         "phase": "Running" if _has_started(progress) else "Pending",
         "observedGeneration": job.generation,
-        **problem_fields(combine([problem, waiting])),
+        **problem_fields(shown),
     }
     if not job.status.get("startTime") and problem is None:
         fields["startTime"] = now
     conditions, events = report(job.conditions, PENDING, problem, now=now)
-    return StatusChange(fields, _update_running(conditions, progress, types, waiting, now), events)
+    conditions = _update_running(conditions, progress, types, waiting, now)
+    return StatusChange(fields, conditions, events, verdicts.of_workers(shown, are_running=waiting is None))
 
 
 def _has_started(progress: Progress) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from informers import GroupVersionKind, ObjectKey
@@ -23,6 +23,7 @@ from pysedna.sedna.jobs.reconcile import desired_children, job_status, service_s
 from pysedna.sedna.jobs.reconcile.conditions import (
     FAILED,
     PAUSE,
+    PAUSED,
     PENDING,
     RUNNING,
     Condition,
@@ -79,7 +80,7 @@ class Lifecycle(ABC):
 
     @abstractmethod
     def status(self, snapshot: JobSnapshot) -> StatusChange:
-        """Return what the status should say.
+        """Return what the status should say, including the verdict.
 
         :param snapshot: the state of the job, including its latest status. `snapshot.problem` says why a worker cannot
             be created, if there is such a worker.
@@ -101,7 +102,7 @@ class Lifecycle(ABC):
         :param now: the current time in RFC 3339 format.
         """
         conditions, _ = self.reject(conditions, PAUSE, now)
-        return StatusChange(problem_fields(PAUSE), conditions)
+        return StatusChange(problem_fields(PAUSE), conditions, verdict=PAUSED)
 
     def phase(self, conditions: Sequence[Condition]) -> object:
         """Return a value that changes whenever the job needs a different set of workers.
@@ -193,7 +194,7 @@ class KeepsRunning(Lifecycle):
         missing = [workload.name for workload in workloads if not _is_current(workload, observed, job)]
         problems = {name: unbuilt[name] for name in missing if name in unbuilt} | dict(snapshot.replacements.problems)
         waiting = [
-            Problem(problem.reason, f"{workload.worker.type} worker: {problem.message}")
+            replace(problem, message=f"{workload.worker.type} worker: {problem.message}")
             for workload in workloads
             if (problem := problems.get(workload.name)) is not None
         ]

@@ -19,11 +19,11 @@ from pysedna.sedna.api.common import MODEL
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, ROLLOUT_HALTED, Problem, combine
 from pysedna.sedna.jobs.children.references import Version, read_model
 from pysedna.sedna.jobs.children.worker import Input
-from pysedna.sedna.jobs.reconcile import record_store
-from pysedna.sedna.jobs.reconcile.conditions import StatusChange, set_condition
+from pysedna.sedna.jobs.reconcile import record_store, verdicts
+from pysedna.sedna.jobs.reconcile.conditions import PAUSED, StatusChange, set_condition
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
 from pysedna.sedna.jobs.reconcile.record_store import RecordStore
-from pysedna.sedna.jobs.reconcile.references import PAUSED, USABLE, Readiness, ReferenceReporter, status
+from pysedna.sedna.jobs.reconcile.references import USABLE, Readiness, ReferenceReporter, status
 from pysedna.sedna.jobs.rollouts import waves
 from pysedna.sedna.jobs.rollouts.progress import Progress, progress_of
 from pysedna.sedna.jobs.rollouts.records import REVISION, Site, annotations_of, read_rollout, read_site, rollout_name
@@ -48,8 +48,7 @@ def add_model_controller(manager: Manager, options: JobOptions | None) -> Contro
         progress, mistake = _roll_out(seen, records, context, is_paused=False)
         problem = combine([reporter.problem(seen, Input("spec.url", model=seen.name), context), mistake])
         problem = problem or (None if progress is None else _problem_of(progress))
-        ready = USABLE if problem is None else Readiness(False, problem.reason, problem.message)
-        reporter.report(seen, problem, context, partial(_status, seen, ready, progress))
+        reporter.report(seen, problem, context, partial(_status, seen, _verdict(problem), progress))
 
     def while_paused(obj: dict[str, Any], context: Context) -> None:
         """Issue no tickets, but keep following the sites, so that the progress stays true and a failure still halts."""
@@ -80,6 +79,8 @@ def _roll_out(
     for name in rollout.tickets.keys() - sites.keys() if rollout is not None else ():
         sites |= _read_again(ObjectKey(seen.namespace, name), seen.name, context)
     limit, resume = waves.read_limit(seen.annotations, len(sites)), waves.read_resume(seen.annotations, rollout, sites)
+    if isinstance(resume, Problem) and rollout is not None and not isinstance(model, Problem):
+        resume = replace(resume, is_outdated=rollout.version != Version.of(model))  # an edit ends the halted rollout
     mistake = combine(each for each in (limit, resume, read_deadline(seen.annotations)) if isinstance(each, Problem))
     if isinstance(model, Problem) or (rollout is None and not sites):
         return None, mistake
@@ -107,6 +108,13 @@ def _problem_of(progress: Progress) -> Problem | None:
     return None
 
 
+def _verdict(problem: Problem | None) -> verdicts.Verdict:
+    """Return the verdict on a Model. A halted rollout stalls the Model, but not the sites that keep the old version."""
+    if problem is None:
+        return USABLE
+    return verdicts.failed_with(problem) if problem.reason == ROLLOUT_HALTED else verdicts.blocked_by(problem)
+
+
 def _read_again(record: ObjectKey, model: str, context: Context) -> dict[str, Site]:
     """Return a site that has a ticket but is not in the cache, unless the API server confirms that the site is gone."""
     with suppress(NotFoundError):
@@ -116,12 +124,12 @@ def _read_again(record: ObjectKey, model: str, context: Context) -> dict[str, Si
 
 
 def _status(
-    seen: Object, ready: Readiness, progress: Progress | None, stored: Mapping[str, Any], now: str
+    seen: Object, verdict: verdicts.Verdict, progress: Progress | None, stored: Mapping[str, Any], now: str
 ) -> StatusChange:
-    change = status(seen, stored, ready, now)
+    change = status(seen, stored, Readiness(verdict))
     if progress is None:
         conditions = [condition for condition in change.conditions if condition.get("type") != ROLLED_OUT]
-        return replace(change, fields={"rollout": None}, conditions=conditions)
+        return replace(change, fields={**change.fields, "rollout": None}, conditions=conditions)
     updated, phase = len(progress.updated), progress.phase
     summary = {
         "phase": phase,
@@ -138,4 +146,4 @@ def _status(
         message=progress.message,
         observed_generation=seen.generation,
     )
-    return replace(change, fields={"rollout": summary}, conditions=conditions)
+    return replace(change, fields={**change.fields, "rollout": summary}, conditions=conditions)

@@ -8,44 +8,35 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
-from typing import Any, Literal
+from dataclasses import dataclass, field, replace
+from typing import Any
 
 from informers import GroupVersionKind, InvalidError, Object, ObjectKey
 from informers.kinds import SECRET
 from pysedna.controller import Context, Manager, Watch, named_by, rfc3339
+from pysedna.sedna.api.common import READY
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import resolve, storage_of
 from pysedna.sedna.jobs.children.worker import Input
-from pysedna.sedna.jobs.reconcile.conditions import (
-    PAUSE,
-    READY,
-    StatusChange,
-    StatusEvent,
-    find,
-    set_condition,
-    update_status,
-)
+from pysedna.sedna.jobs.reconcile.conditions import StatusChange, StatusEvent, find, update_status
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
+from pysedna.sedna.jobs.reconcile.verdicts import Verdict
 
 
 @dataclass(frozen=True, slots=True)
 class Readiness:
     """Whether jobs can use a Model or Dataset.
 
-    `status`, `reason` and `message` go into the condition Ready, and `fields` holds other status fields to write.
-    `requeue_after` is the number of seconds until the object must be checked again.
+    `fields` holds other status fields to write. `requeue_after` is the number of seconds until the object must be
+    checked again.
     """
 
-    status: bool | Literal["Unknown"]
-    reason: str
-    message: str
+    verdict: Verdict
     fields: Mapping[str, Any] = field(default_factory=dict)
     requeue_after: float | None = None
 
 
-USABLE = Readiness(True, "Usable", "jobs can refer to it; whether the file exists is not checked")
-PAUSED = Readiness("Unknown", PAUSE.reason, PAUSE.message)
+USABLE = Verdict(True, "Usable", "jobs can refer to it; whether the file exists is not checked")
 
 
 class ReferenceReporter:
@@ -89,13 +80,10 @@ class ReferenceReporter:
         return True
 
 
-def status(seen: Object, stored: Mapping[str, Any], ready: Readiness, now: str) -> StatusChange:
-    """Return the status change that sets the condition Ready, with an event if there is a new problem."""
-    before = stored.get("conditions") or ()
-    reason, message = ready.reason, ready.message
-    conditions = set_condition(
-        before, READY, ready.status, now=now, reason=reason, message=message, observed_generation=seen.generation
-    )
-    previous = find(before, READY) or {}
-    is_new = ready.status is False and (previous.get("reason"), previous.get("message")) != (reason, message)
-    return StatusChange(ready.fields, conditions, [StatusEvent("Warning", reason, message)] if is_new else [])
+def status(seen: Object, stored: Mapping[str, Any], ready: Readiness) -> StatusChange:
+    """Return the status change that reports the readiness, with an event if there is a new problem."""
+    conditions, verdict = stored.get("conditions") or (), replace(ready.verdict, generation=seen.generation)
+    previous, detail = find(conditions, READY) or {}, (verdict.reason, verdict.message)
+    is_new = verdict.ready is False and (previous.get("reason"), previous.get("message")) != detail
+    fields = {**ready.fields, "observedGeneration": seen.generation}
+    return StatusChange(fields, conditions, [StatusEvent("Warning", *detail)] if is_new else [], verdict)

@@ -295,7 +295,7 @@ class _SiteView:
                 skipped = Problem(SKIPPED, f"{rollout} skips this site, so the old model is kept")
                 return skipped if back is None or site.state == "Serving" else back
             obstacle = obstacle or Problem(WAITING_FOR_WAVE, f"the old model is kept until {rollout} reaches this site")
-        return combine([back, obstacle])
+        return combine([back and replace(back, is_outdated=goal is not None), obstacle])
 
 
 def _node_of(deployment: Object) -> str:

@@ -9,7 +9,7 @@ worker is never both active and failed. Neither state is final: the status recov
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from informers import Object
@@ -28,6 +28,7 @@ from pysedna.sedna.jobs.children.pod_state import (
 )
 from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.workload import Workload
+from pysedna.sedna.jobs.reconcile import verdicts
 from pysedna.sedna.jobs.reconcile.conditions import (
     FAILED,
     PENDING,
@@ -61,7 +62,7 @@ def status(snapshot: JobSnapshot) -> StatusChange:
     behind = snapshot.replacements.behind
     states = [_state(job, workload, observed, workload.name in behind) for workload in snapshot.workloads]
     blockers = [
-        Problem(state.blocker.reason, f"{state.worker} worker: {state.blocker.message}")
+        replace(state.blocker, message=f"{state.worker} worker: {state.blocker.message}")
         for state in states
         if state.blocker is not None
     ]
@@ -78,8 +79,9 @@ def status(snapshot: JobSnapshot) -> StatusChange:
     conditions = _set_running(conditions, waiting, now)
     conditions, failures = report(conditions, FAILED, combine(blockers), now=now)
     events += [StatusEvent("Warning", "workerFailed", failure.message) for failure in failures]
-    fields |= problem_fields(combine([problem, *blockers]) or waiting)
-    return StatusChange(fields, conditions, events)
+    shown = combine([problem, *blockers]) or waiting
+    verdict = verdicts.of_workers(shown, are_running=waiting is None)
+    return StatusChange(fields | problem_fields(shown), conditions, events, verdict)
 
 
 def _state(job: Job[Any], workload: Workload, observed: Observed, is_behind: bool) -> _State:
@@ -97,11 +99,8 @@ def _state(job: Job[Any], workload: Workload, observed: Observed, is_behind: boo
         return _State(worker, waits=waits)
     digest = deployments.template_hash(found, job.kind)
     # The spec hash of a pod is empty if its Deployment was adopted from Sedna's Global Manager.
-    blockers = [
-        blocker
-        for pod in pods
-        if labels.spec_hash_of(pod, job.kind) in (digest, "") and (blocker := pod_problem(pod)) is not None
-    ]
+    own = [pod for pod in pods if labels.spec_hash_of(pod, job.kind) in (digest, "")]
+    blockers = [blocker for pod in own if (blocker := pod_problem(pod)) is not None]
     stuck = deployments.rollout_problem(found)
     if stuck is not None:
         blockers.append(stuck)
@@ -109,12 +108,16 @@ def _state(job: Job[Any], workload: Workload, observed: Observed, is_behind: boo
     if not is_available and (evicted := observed.evictions.problem(workload)) is not None:
         blockers.append(evicted)
     is_current = digest == workload.spec_hash and not is_behind
+    # A Deployment that stops its old pod first may report the old template's exceeded deadline until it has a new pod.
+    blockers = [replace(blocker, is_outdated=not (is_current and own)) for blocker in blockers]
     return _State(worker, is_current and is_available and not blockers, waits, combine(blockers))
 
 
 def _state_of_pod(job: Job[Any], workload: Workload, pod: Object) -> _State:
     blocker, wait = pod_problem(pod), pending_message(pod)
-    runs = pod_state(pod) is PodState.RUNNING and labels.spec_hash_of(pod, job.kind) == workload.spec_hash
+    is_current = labels.spec_hash_of(pod, job.kind) == workload.spec_hash
+    runs = pod_state(pod) is PodState.RUNNING and is_current
+    blocker = blocker and replace(blocker, is_outdated=not is_current)
     return _State(workload.worker.type, runs and blocker is None, [wait] if wait else [], blocker)
 
 
