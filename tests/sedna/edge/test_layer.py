@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from informers import ObjectKey, yaml
+from informers import Object, ObjectKey, yaml
 from informers.errors import KindNotFoundError, ServiceUnavailableError
 from pysedna.controller import Controller, Manager
 from pysedna.controller.loop.metrics import exposition
@@ -32,6 +32,11 @@ from tests.support.waiting import eventually
 API = "sedna.io/v1alpha1"
 CREATED_BY_THE_TEST = {("create", "Secret"), ("create", "Dataset"), ("create", "Pod")}
 DEPLOY = Path(__file__).parents[3] / "deploy"
+
+
+def has_status(obj: Object | None) -> bool:
+    """Whether the status has more than the default of the CRD."""
+    return obj is not None and bool(obj.to_dict().get("status", {}).keys() - {"observedGeneration"})
 
 
 class Site:
@@ -55,10 +60,8 @@ class Site:
         self.client.resource(API, kind).delete(ObjectKey("default", name))
 
     def status(self, kind: str, name: str) -> Any:
-        """The object's status, as soon as it has one."""
-        found = self.client.resource(API, kind).wait_until(
-            ObjectKey("default", name), lambda obj: obj is not None and "status" in obj, timeout=60
-        )
+        """The object's status, as soon as the status has been written."""
+        found = self.client.resource(API, kind).wait_until(ObjectKey("default", name), has_status, timeout=60)
         assert found is not None
         return found.to_dict()["status"]
 
@@ -110,7 +113,7 @@ def test_nodes_are_served_although_a_kind_is_not_installed(missing: str) -> None
         RunningManager(manager),
         LocalController(f"http://127.0.0.1:{layer.port(20)}", "edge-0", samples={"/data.csv": 12}),
     ):
-        datasets.wait_until(key, lambda obj: obj is not None and "status" in obj, timeout=60)
+        datasets.wait_until(key, has_status, timeout=60)
 
 
 def test_nodes_are_not_served_before_their_reports_can_be_written(monkeypatch: pytest.MonkeyPatch) -> None:

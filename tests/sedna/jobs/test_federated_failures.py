@@ -122,7 +122,7 @@ def test_a_failed_write_is_tried_again_and_never_swallowed(scene: FederatedScene
         pass
     (error,) = scene.manager.errors
     assert "try later" in str(error)
-    assert "observedGeneration" not in scene.status(), "the spec is not carried out yet"
+    assert scene.status()["observedGeneration"] == 0, "the spec is not carried out yet"
     scene.settle()
     assert sorted(scene.pods()) == NAMES
     assert scene.status()["observedGeneration"] == 1

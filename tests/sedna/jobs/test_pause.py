@@ -32,7 +32,7 @@ def test_a_paused_job_keeps_the_rounds_that_were_reported(running: FederatedScen
     running.cluster.patch(FL, "defects", {"status": {"conditions": rounds}}, subresource="status")
     running.cluster.patch(FL, "defects", PAUSE)
     running.settle()
-    assert running.status()["conditions"][:2] == rounds
+    assert running.status()["conditions"][1:3] == rounds  # after Ready
 
 
 def test_a_paused_service_does_not_claim_to_run(scene: FederatedScene) -> None:

@@ -171,7 +171,7 @@ def test_models_and_datasets_say_whether_jobs_can_use_them() -> None:
 
     def ready(kind: Any, name: str) -> tuple[str, str]:
         scene.settle()
-        (condition,) = scene.cluster.find(kind, name)["status"]["conditions"]
+        condition = scene.cluster.find(kind, name)["status"]["conditions"][0]
         return condition["status"], condition["reason"]
 
     assert ready(world.MODEL, "good") == ("True", "Usable")

@@ -52,7 +52,7 @@ def test_the_workers_of_jobs_and_services_keep_running(real_site: Site) -> None:
 
     def is_taken_over(kind: str) -> bool:
         status = site.status(kind, kind.lower())
-        return "observedGeneration" in status and "reason" not in status and status["active"] == jobs[kind][0]
+        return bool(status.get("observedGeneration")) and "reason" not in status and status["active"] == jobs[kind][0]
 
     site.start_manager()
     site.until(lambda: all(map(is_taken_over, jobs)) and len(running(site)) == workers)
