@@ -62,7 +62,8 @@ class Progress:
         """Return the command that resumes the rollout, without the skipped sites and without the site `skip`."""
         request = Resume(self.attempt, (*self.skipped, *([] if skip is None else [skip])))
         model = ["model", self.model.name, "-n", self.model.namespace]
-        return ["kubectl", "annotate", *model, "--overwrite", f"{RESUME}={request}"]
+        # Flux removes the fields of kubectl's default field managers when it next applies the Model.
+        return ["kubectl", "annotate", *model, "--field-manager=manual", "--overwrite", f"{RESUME}={request}"]
 
     @property
     def halt_message(self) -> str:
