@@ -82,7 +82,7 @@ def test_a_model_has_one_entry_with_a_bar_which_moves_to_the_problems_in_a_halt(
     assert page.texts(".progress") == page.texts("#problems .progress") == ["50 of 200 sites updated, 150 waiting"]
     assert "site-77 on node node-site-77: container infer keeps exiting" in page.texts("#problems .message")[0]
     copied = page.browser.run("[...document.querySelectorAll('#problems [data-copy]')].map(one => one.dataset.copy)")
-    resume = "kubectl annotate model net -n ns --overwrite sedna.io/resume=0a1b2c3d"
+    resume = "kubectl annotate model net -n ns --field-manager=manual --overwrite sedna.io/resume=0a1b2c3d"
     assert copied[1:] == [resume, f"{resume},skip=site-77"]
 
 

@@ -17,7 +17,7 @@ from tests.sedna.status.fleets import CRASH, CRASHING, NEW, OLD, Fleet, pod_of
 from tests.sedna.status.status_scenes import IL, NOW, condition, job, pod, running, waiting
 
 ROLLOUT = "The rollout of Model net in ns"
-RESUME = "kubectl annotate model net -n ns --overwrite sedna.io/resume=0a1b2c3d"
+RESUME = "kubectl annotate model net -n ns --field-manager=manual --overwrite sedna.io/resume=0a1b2c3d"
 
 
 def findings(fleet: Fleet) -> list[Finding]:
