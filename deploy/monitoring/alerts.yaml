@@ -20,13 +20,25 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $labels.pod }} has received nothing about {{ $labels.name }} for more than 5 minutes"
-        - alert: PysednaReconcilesFail
-          expr: sum by (controller) (increase(controller_runtime_reconcile_errors_total[15m])) > 10
+        # Other operators export pysedna_objects too. The controllers named edge-* count the learning jobs a second time.
+        - alert: PysednaObjectStalled
+          expr: sum by (controller, reason) (pysedna_objects{job=~".*pysedna-manager",controller!~"edge-.*",stalled="true"}) > 0
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value }} objects of the controller {{ $labels.controller }} are stalled with the reason {{ $labels.reason }}"
+        - alert: PysednaObjectFailing
+          expr: >-
+            sum by (controller, reason) (
+              pysedna_objects{job=~".*pysedna-manager",controller!~"edge-.*",stalled="false",ready="False",reason!~"Downloading|WaitingForWave|Suspended"}
+              or pysedna_objects{job=~".*pysedna-manager",reason="ReconcileFailed"}
+            ) > 0
           for: 15m
           labels:
             severity: warning
           annotations:
-            summary: "Reconciles of the controller {{ $labels.controller }} keep failing"
+            summary: "{{ $value }} objects of the controller {{ $labels.controller }} are not ready, with the reason {{ $labels.reason }}"
         - alert: PysednaWorkerHangs
           expr: max by (pod, name) (workqueue_longest_running_processor_seconds) > 300
           labels:
