@@ -22,6 +22,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from informers import Client, yaml
 from informers.metrics import PrometheusRequestMetrics
 from pysedna.cli import cli
+from pysedna.cli.operator.manifests.argocd import health_patch
 from pysedna.cli.sedna.edge_options import EdgeOptions
 from pysedna.cli.sedna.plugins import load_controllers
 from pysedna.controller import LeaderElection, Manager
@@ -56,6 +57,10 @@ def render(folder: Path) -> list[dict[str, Any]]:
 def test_the_definitions_are_those_of_pysedna_crds() -> None:
     stored = yaml.load_all((DEPLOY / "crds.yaml").read_text())
     assert stored == crds(), "run: pysedna crds > deploy/crds.yaml"
+
+
+def test_argo_cd_gets_the_health_rule_of_pysedna_manifests_for_every_kind() -> None:
+    assert yaml.load((DEPLOY / "argocd-cm.yaml").read_text()) == yaml.load(health_patch(crds()))
 
 
 def test_the_permissions_are_those_that_the_manager_declares() -> None:
