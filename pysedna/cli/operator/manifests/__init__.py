@@ -140,7 +140,8 @@ def _next_steps(
     if options.chart:
         # Helm would read a relative path such as "charts/shop" as a chart in a repository.
         path = folder if folder.lstrip("'").startswith((".", "/")) else f"./{folder}"
-        yield f"to install: helm upgrade --install {options.name} {path} --namespace {options.home} --create-namespace"
+        flags = f"--namespace {options.home} --create-namespace --wait"
+        yield f"to install: helm upgrade --install {options.name} {path} {flags}"
         return
     server_side = " --server-side" if len(after.get("crds.yaml", "")) > _MAX_ANNOTATION_BYTES else ""
     yield f"to install: kubectl apply{server_side} -k {folder}"

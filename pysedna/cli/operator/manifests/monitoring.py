@@ -39,7 +39,7 @@ def prometheus_rule(key: ObjectKey, leases: Sequence[str], optional: Sequence[Gr
             "OperatorObjectStalled",
             objects % f'{job},stalled="true"',
             "1m",
-            f"{failed}, and no retry will help. The message of the condition says what to repair",
+            f"{failed}, and will not recover by themselves. The message of the condition says what to repair",
         ),
         _alert(
             "OperatorObjectFailing",
