@@ -10,10 +10,10 @@ import pytest
 
 from pysedna.sedna.api import crds
 from pysedna.testing.cluster import LocalCluster
-from tests.sedna.scenarios.edge_site.network import loopback_only
 from tests.sedna.scenarios.edge_site.nodes import Node, RealNode, SimulatedNode
 from tests.sedna.scenarios.edge_site.program import sedna_program
 from tests.sedna.scenarios.edge_site.site import NODES, Site
+from tests.support.network import loopback_only
 
 
 @contextmanager

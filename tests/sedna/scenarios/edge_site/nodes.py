@@ -13,8 +13,9 @@ from typing import Any
 
 from pysedna.sedna.edge import Key
 from pysedna.sedna.testing.local_controller import LocalController
-from tests.sedna.scenarios.edge_site.network import Link, is_listening
+from tests.sedna.scenarios.edge_site.network import Link
 from tests.sedna.scenarios.edge_site.program import Program, confine, sedna_program
+from tests.support.network import is_listening
 from tests.support.ports import reserve_port
 
 

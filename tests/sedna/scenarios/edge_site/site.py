@@ -14,10 +14,11 @@ from typing import Any, TypeVar
 from informers import ObjectKey
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge import Key
-from tests.sedna.scenarios.edge_site.network import POLL, Link, is_listening
+from tests.sedna.scenarios.edge_site.network import POLL, Link
 from tests.sedna.scenarios.edge_site.nodes import Node, RealNode
 from tests.sedna.scenarios.edge_site.program import Program, sedna_program
 from tests.support.cluster import Cluster
+from tests.support.network import is_listening
 from tests.support.ports import reserve_port
 
 T = TypeVar("T")
