@@ -38,7 +38,7 @@ COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-di
 # Some tests start many interpreters: without bytecode each would compile every module again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo demo-controller demo-partition demo-llm test-llm test test-all test-properties soak kube test-kube test-matrix test-lower-bounds test-releases test-fleet test-e2e bench coverage format lint lint-workflows docs protocol bpf check-bpf dist release clean
+.PHONY: help demo demo-controller demo-partition demo-llm test-llm test test-all test-properties soak kube test-kube test-matrix test-lower-bounds test-releases test-fleet test-platform test-e2e bench coverage format lint lint-workflows docs protocol bpf check-bpf dist release clean
 
 help:  ## what can be made
 	@sed -n 's/^\([a-z0-9%-]*\):.*## /\1\t/p' Makefile | sed 's/%\t/X.Y\t/' | awk -F '\t' '{printf "  make %-19s %s\n", $$1, $$2}'
@@ -108,6 +108,13 @@ test-releases:  ## install, upgrade and uninstall the releases of other projects
 
 test-fleet:  ## roll good and bad models out to 200 simulated sites, and to 8 with Sedna's CRDs, on a real control plane, and kill the manager meanwhile
 	@$(MAKE) --no-print-directory test-kube PYTEST_ARGS="-m fleet --numprocesses 0 --capture no tests/sedna/fleet $(PYTEST_ARGS)"
+
+test-platform: export PATH := $(abspath build/platform/bin):$(abspath build/prometheus/usr/bin):$(PATH)
+test-platform: $(CONTROL_PLANE)  ## install, break, repair and remove operators with the real Helm, Argo CD and Prometheus (as root, on Debian; needs micromamba)
+	$(call FROM_CONDA,platform,kubernetes-helm=4 argocd-cli=3 redis-server=8)
+	@bash .ci/from-debian prometheus prometheus promtool
+	REQUIRE_HELM=1 REQUIRE_PROMTOOL=1 $(PYTEST) --numprocesses 0 tests/cli/test_chart.py tests/cli/test_alerts.py
+	$(PYTEST) --numprocesses 0 --capture no --verbose -m platform tests/platform $(PYTEST_ARGS)
 
 test-e2e: kube  ## install everything on a real node in QEMU, and run out of memory (as root; E2E_TRIALS=20, E2E_NODES=50)
 	PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --verbose --durations 20 --numprocesses 2 --dist loadgroup tests/e2e $(PYTEST_ARGS)

@@ -61,8 +61,8 @@ def pytest_collection() -> Generator[None, object, object]:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Tests that are marked `fleet`, `releases` or `soak` take minutes, so they run only if `-m` names the marker."""
-    for marker in ("fleet", "releases", "soak"):
+    """Tests with one of these markers take minutes, so they run only if `-m` names the marker."""
+    for marker in ("fleet", "platform", "releases", "soak"):
         if marker not in config.option.markexpr:
             items[:] = [item for item in items if item.get_closest_marker(marker) is None]
 
