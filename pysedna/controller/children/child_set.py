@@ -21,6 +21,7 @@ from pysedna.controller.children.desired import Address, Desired, addresses, des
 from pysedna.controller.children.ending import Ending, is_orphaned
 from pysedna.controller.children.failures import WriteFailures
 from pysedna.controller.children.handed_over import find_handed_over
+from pysedna.controller.children.inherited import without_inherited
 from pysedna.controller.children.kinds import SPECIAL_KINDS, rules_for
 from pysedna.controller.children.kinds.rules import KindRules, Postponed
 from pysedna.controller.children.memory import Memory
@@ -32,7 +33,7 @@ from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
 from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.children.retries import FailedWrite, Request
-from pysedna.controller.children.tracking import ChildId, Relation
+from pysedna.controller.children.tracking import ChildId, Owner, Relation
 from pysedna.controller.children.writer import ChildWriter
 from pysedna.controller.errors import ControllerError, OwnershipConflict, TemporaryError
 from pysedna.controller.helpers.changes import merge_patch, with_changes
@@ -304,7 +305,7 @@ class ChildSet:
         if not owned.cache.covers(result.id.key):
             raise ValueError(f"the namespace of {result.id} is not watched: add it to Owns(..., namespaces=)")
         if (read := self._origin(result, data.get("metadata") or {})) is not None:
-            if (edit := _edit(read, child, data)).keys() - {"metadata"} and not owned.owns.update:
+            if (edit := _edit(self.owner.latest, read, child, data)).keys() - {"metadata"} and not owned.owns.update:
                 raise ValueError(f"{result.id} was edited, but its kind has update=False: write it with context.client")
             return replace(result, read=read, edit=edit)
         labels = result.manifest["metadata"].get("labels", {}) | {tracking.CONTROLLER: self._engine.name}
@@ -457,7 +458,7 @@ class ChildSet:
             outcome.waiting = "its kind is not served yet"
 
 
-def _edit(read: Object, child: Child, data: Json) -> Json:
+def _edit(owner: Owner, read: Object, child: Child, data: Json) -> Json:
     """Return a merge patch from `read` to `child`, which holds the edits that the reconcile function has made."""
     stored = read.to_dict()
     before = stored if isinstance(child, Mapping) else to_json(from_object(read, type(child)))
@@ -469,4 +470,5 @@ def _edit(read: Object, child: Child, data: Json) -> Json:
     patch = merge_patch(with_changes(stored, before, before), with_changes(stored, before, data))
     patch.pop("status", None)
     metadata = {name: value for name, value in patch.pop("metadata", {}).items() if name in _EDITABLE}
+    metadata = without_inherited(metadata, owner.obj, is_referenced=owner.is_referenced_by(read))
     return patch | ({"metadata": metadata} if metadata else {})

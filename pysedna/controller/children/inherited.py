@@ -17,6 +17,7 @@ from typing import Any
 from informers import Json, Object
 
 INSTANCE = "app.kubernetes.io/instance"  # with "label tracking", Argo CD recognizes its objects by this label
+_ABSENT = object()
 _OF_TOOLS = {
     "labels": frozenset(
         (
@@ -43,15 +44,26 @@ def inherited(metadata: Mapping[str, Any], owner: Object, *, is_referenced: bool
     return [
         (part, name)
         for part in _OF_TOOLS
-        if part in metadata
+        if metadata.get(part)
         for name in metadata[part]
         if name in _OF_TOOLS[part] or (name == INSTANCE and part == "labels" and not is_referenced)
-        if metadata[part][name] == getattr(owner, part).get(name)
+        if metadata[part][name] == getattr(owner, part).get(name, _ABSENT)
     ]
+
+
+def is_same_apart_from_marks(first: Mapping[str, Any], second: Mapping[str, Any]) -> bool:
+    """Return whether two metadata differ at most in the labels and annotations that `inherited` looks for."""
+
+    def others(metadata: Mapping[str, Any], part: str) -> Json:
+        items = (metadata.get(part) or {}).items()
+        return {name: value for name, value in items if name not in _OF_TOOLS[part] and name != INSTANCE}
+
+    return all(others(first, part) == others(second, part) for part in _OF_TOOLS)
 
 
 def without_inherited(metadata: Json, owner: Object, *, is_referenced: bool) -> Json:
     """Return `metadata` without what `inherited` finds. The argument is not changed."""
     for part, unwanted in inherited(metadata, owner, is_referenced=is_referenced):
-        metadata = metadata | {part: {name: value for name, value in metadata[part].items() if name != unwanted}}
+        rest = {name: value for name, value in metadata[part].items() if name != unwanted}
+        metadata = metadata | {part: rest} if rest else {name: metadata[name] for name in metadata if name != part}
     return metadata

@@ -77,3 +77,17 @@ def test_the_claims_of_a_stateful_set_inherit_no_mark(app: App) -> None:
     disk = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     app.apply([workload(STATEFUL_SET, volumeClaimTemplates=[{"metadata": METADATA | {"name": "data"}, "spec": disk}])])
     assert inherited_by(app.get(STATEFUL_SET)["spec"]["volumeClaimTemplates"][0]["metadata"]) == {"team", "note"}
+
+
+def test_a_child_that_is_edited_and_passed_back_gets_no_mark(app: App) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        stored = context.children(MAP)[0].to_dict()
+        for part in METADATA:
+            stored["metadata"][part] |= obj["metadata"][part]
+        context.apply_children([stored])
+
+    app.apply([child(MAP)], keep=True)
+    app.reconcile(reconcile, Owns(MAP, keep=True))
+    edited = app.get(MAP)
+    app.reconcile(reconcile, Owns(MAP, keep=True))
+    assert (inherited_by(edited.metadata), app.get(MAP).resource_version) == ({"team", "note"}, edited.resource_version)
