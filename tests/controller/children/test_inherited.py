@@ -91,3 +91,13 @@ def test_a_child_that_is_edited_and_passed_back_gets_no_mark(app: App) -> None:
     edited = app.get(MAP)
     app.reconcile(reconcile, Owns(MAP, keep=True))
     assert (inherited_by(edited.metadata), app.get(MAP).resource_version) == ({"team", "note"}, edited.resource_version)
+
+
+@pytest.mark.parametrize("labels", [[None, "shops"], ["shops", None]], ids=["gets the label", "loses the label"])
+def test_a_change_of_the_owners_marks_does_not_change_an_immutable_claim_template(app: App, labels: list[Any]) -> None:
+    disk = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    template = {"metadata": {"name": "data", "labels": {INSTANCE: "shops"}}, "spec": disk}
+    for replicas, label in enumerate(labels, start=1):
+        app.edit(APP, {"metadata": {"labels": {INSTANCE: label}}})
+        app.apply([workload(STATEFUL_SET, volumeClaimTemplates=[template], replicas=replicas)])
+    assert app.get(STATEFUL_SET)["spec"]["replicas"] == 2

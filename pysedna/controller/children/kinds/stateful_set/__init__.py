@@ -101,11 +101,11 @@ class StatefulSetRules(KindRules):
         return child
 
     def keep_stored_values(self, child: Desired, stored: Object) -> Desired:
-        """Return `child` with the sizes of the stored claim templates, which are immutable.
+        """Return `child` with the sizes and the inherited marks of the stored claim templates, which are immutable.
 
         If the manifest asks for a larger size, `follow_up` enlarges the PersistentVolumeClaims themselves.
         """
-        return claims.with_stored_sizes(child, stored)
+        return claims.with_stored_marks(claims.with_stored_sizes(child, stored), stored)
 
     def next_write(self, child: Desired, stored: Object | None) -> Write | None:
         """Return the next write.

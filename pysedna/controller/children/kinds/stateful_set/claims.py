@@ -16,6 +16,7 @@ from decimal import Decimal
 from informers import GroupVersionKind, Json, Object
 from informers.objects import JsonView, exact_quantity
 from pysedna.controller.children.desired import Desired
+from pysedna.controller.children.inherited import is_same_apart_from_marks
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write, preconditions
 from pysedna.controller.children.rejections import InvalidChange
@@ -24,6 +25,7 @@ from pysedna.controller.children.tracking import REQUESTED_SIZE, Owner
 from pysedna.controller.errors import TemporaryError
 
 CLAIM = GroupVersionKind("v1", "PersistentVolumeClaim")
+_MARKED = ("labels", "annotations")
 _RESIZE_ERRORS = ("ControllerResizeError", "NodeResizeError")
 
 
@@ -66,6 +68,28 @@ def with_stored_sizes(child: Desired, stored: Object) -> Desired:
 
     desired = spec.get("volumeClaimTemplates", [])
     if (kept := [*map(with_stored_size, desired)]) == desired:
+        return child
+    return replace(child, manifest=child.manifest | {"spec": spec | {"volumeClaimTemplates": kept}})
+
+
+def with_stored_marks(child: Desired, stored: Object) -> Desired:
+    """Return `child` with the metadata of the stored claim templates, if only the marks of deployment tools differ.
+
+    Which marks a template loses depends on the owner's metadata, see `inherited`. That metadata can change, but the
+    template is immutable.
+    """
+    spec, present = child.manifest.get("spec", {}), templates(stored["spec"])
+
+    def with_stored_metadata(template: Json) -> Json:
+        new = template.get("metadata", {})
+        old = present.get(new.get("name", ""), template).get("metadata", {})
+        if not is_same_apart_from_marks(new, old):
+            return template
+        rest = {name: value for name, value in new.items() if name not in _MARKED}
+        return template | {"metadata": rest | {part: dict(old[part]) for part in _MARKED if old.get(part)}}
+
+    desired = spec.get("volumeClaimTemplates", [])
+    if (kept := [*map(with_stored_metadata, desired)]) == desired:
         return child
     return replace(child, manifest=child.manifest | {"spec": spec | {"volumeClaimTemplates": kept}})
 
