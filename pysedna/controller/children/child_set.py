@@ -206,8 +206,8 @@ class ChildSet:
         owner, has_released_all = self.owner.latest, True
         stored = self._engine.kinds.stored(owner, may_miss=True)
         ours = [child for child in stored if retention.is_deletable(child.obj, owner)]
-        for child in retention.with_namespaces([*filter(is_kept, ours)], ours):
-            if owner.is_referenced_by(child.obj):
+        for child in retention.with_namespaces([*filter(is_kept, stored)], ours):
+            if owner.is_referenced_by(child.obj) and retention.is_deletable(child.obj, owner):
                 client = ChildClient(self.owner, self._client.memory, self._attempt.client_for(_RELEASE_SECONDS))
                 try:
                     client.change(child.obj, partial(plan.release, owner))

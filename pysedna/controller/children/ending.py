@@ -152,7 +152,7 @@ def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool
     :param has_opted_out: if true, a child outside the owner's namespace is included only if pruning would delete it
     """
     ours = [child for child in children if retention.is_deletable(child.obj, owner)]
-    kept = [child for child in ours if child.retention is Retention.KEEP]
+    kept = [child for child in children if child.retention is Retention.KEEP]
     outliving = {child.id for child in retention.with_namespaces(kept, ours)}
     doomed = [child for child in ours if child.id not in outliving]
     outside = [child for child in doomed if not owner.can_be_referenced(child.obj.namespace)]

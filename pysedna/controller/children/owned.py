@@ -17,13 +17,14 @@ from informers.objects import TRAITS
 from pysedna.controller.children import tracking
 from pysedna.controller.children.order import CRD
 from pysedna.controller.children.pause import pause_changed
-from pysedna.controller.children.retention import Stored, keep_changed
+from pysedna.controller.children.retention import Retention, Stored, keep_changed
 from pysedna.controller.children.tracking import Owner
 from pysedna.controller.loop.caches import Cache
 from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.loop.predicates import all_of, any_of
 from pysedna.controller.loop.watches import Owns, Watch
 
+_NAMESPACE = ("v1", "Namespace")
 _LEFT_BEHIND = "left behind"  # a value in the index by owner, which can be neither a key nor a uid
 
 
@@ -64,6 +65,7 @@ class OwnedKinds:
     :param adopt: whether to also cache the objects that do not have our label
     :param cache_of: returns the cache for a watch
     :param enqueue: queues the key of an owner
+    :param siblings: the `OwnedKinds` of all reconcilers of the manager. Reconcilers may be added to the list later
     """
 
     def __init__(
@@ -75,7 +77,9 @@ class OwnedKinds:
         adopt: bool,
         cache_of: Callable[[Watch], Cache],
         enqueue: Callable[[ObjectKey], None],
+        siblings: Sequence[OwnedKinds] = (),
     ) -> None:
+        self._siblings = siblings
         self._reconciler, self._owners, self._adopt = reconciler, owners, adopt
         self._index = f"children-of-{reconciler}"
         self._enqueue = enqueue
@@ -105,10 +109,23 @@ class OwnedKinds:
     def stored(self, owner: Owner, kind: tuple[str, str] | None = None, *, may_miss: bool = False) -> list[Stored]:
         """Return the cached objects that may be children of `owner`.
 
+        One reconciler may own a Namespace, and another reconciler may keep a child of the same owner in it. So that
+        the Namespace is kept too, the result includes such children, although they are not ours.
+
         :param kind: return only objects of this kind; None for all kinds in `owns`
         :param may_miss: skip the namespaces whose cache has not synced, even if `owner` is being deleted
         """
-        found: dict[str, Stored] = {}  # by uid: a kind may be cached in two API versions
+        found = self._by_uid(owner, kind, may_miss=may_miss)
+        if kind is None and _NAMESPACE in self._kinds:
+            ours = {child.obj.name for child in found.values() if child.obj.kind == _NAMESPACE[1]}
+            for sibling in self._siblings if ours else ():
+                for uid, child in sibling._by_uid(owner, None, may_miss=may_miss).items():
+                    if child.obj.namespace in ours and child.retention is Retention.KEEP:
+                        found.setdefault(uid, child)
+        return [*found.values()]
+
+    def _by_uid(self, owner: Owner, kind: tuple[str, str] | None, *, may_miss: bool) -> dict[str, Stored]:
+        found: dict[str, Stored] = {}  # a kind may be cached in two API versions
         for owned in self._kinds.values() if kind is None else [self[kind]]:
             # `Cache.by_index` skips namespaces whose cache has not synced yet, so it can miss children. Normally that
             # is fine, because a missed child triggers another reconcile when it arrives in the cache. But an owner that
@@ -117,7 +134,7 @@ class OwnedKinds:
             by_index = (owned.cache.informer.lister if owner.is_deleted and not may_miss else owned.cache).by_index
             for child in (*by_index(self._index, owner.obj.uid), *by_index(self._index, str(owner.obj.key))):
                 found.setdefault(child.uid, Stored(child, owned.owns))
-        return [*found.values()]
+        return found
 
     def left_behind(self) -> dict[str, list[ObjectKey]]:
         """Return, by kind, the former owner of each child that has the label `tracking.LEFT_BEHIND`. Thread-safe."""

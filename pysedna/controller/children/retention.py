@@ -136,7 +136,7 @@ def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) 
 
     :param others: the children that stay. A Namespace that contains one of these children is not deleted
     """
-    delete, left = [], []
+    delete, left, staying = [], [], [*others]
     for child in surplus:
         if is_deletable(child.obj, owner) and child.retention is Retention.PRUNE and not is_paused(child.obj):
             delete.append(child)
@@ -144,7 +144,9 @@ def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) 
             is_deletable(child.obj, owner) or tracking.relation(child.obj, owner) is Relation.RESTORED
         ):
             left.append(child)
-    occupied = {child.obj.namespace for child in (*others, *left)}
+        elif child.retention is Retention.KEEP:  # for example, the child of another reconciler
+            staying.append(child)
+    occupied = {child.obj.namespace for child in (*staying, *left)}
     left += [child for child in delete if _is_namespace(child.id, occupied)]
     return [child for child in delete if not _is_namespace(child.id, occupied)], left
 

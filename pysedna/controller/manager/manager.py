@@ -20,7 +20,7 @@ from informers.objects import Namespaces, as_key
 from informers.record import EventRecord, EventRecorder
 from informers.support import checked
 from leaderelection import NotLeading
-from pysedna.controller.children.owned import check_owns
+from pysedna.controller.children.owned import OwnedKinds, check_owns
 from pysedna.controller.children.tracking import Adopt
 from pysedna.controller.context import Context
 from pysedna.controller.errors import DuplicateName, ManagerStopped
@@ -149,6 +149,7 @@ class Manager(Declarations):
         self._controllers: dict[str, Controller] = {}
         self._watched = WatchedKinds(client, self.informers, self.namespaces)
         self._verdicts = Verdicts()
+        self._owned_kinds: list[OwnedKinds] = []
         self._lifecycle = Lifecycle(
             self,
             name,
@@ -280,7 +281,13 @@ class Manager(Declarations):
         )
         with self._adding(name, options) as queue:
             handler = ObjectReconciler(
-                spec, own, queue=queue, cache_of=self._watched.cache, clock=self._clock, verdicts=self._verdicts
+                spec,
+                own,
+                queue=queue,
+                cache_of=self._watched.cache,
+                clock=self._clock,
+                verdicts=self._verdicts,
+                siblings=self._owned_kinds,
             )
             controller = self._add_controller(name, handler, queue, [*handler.watches, *watches], owned, options)
         is_ours = self._lifecycle.key_filter(controller.needs_leadership)

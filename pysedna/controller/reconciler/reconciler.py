@@ -59,6 +59,7 @@ class ObjectReconciler:
     :param queue: the controller's work queue
     :param cache_of: returns the cache for a watch
     :param verdicts: each reconciler's reason and message for the Ready condition, shared within a manager
+    :param siblings: the owned kinds of the manager's reconcilers. This reconciler adds its own
     """
 
     def __init__(
@@ -70,6 +71,7 @@ class ObjectReconciler:
         cache_of: Callable[[Watch], Cache],
         clock: Clock,
         verdicts: Verdicts,
+        siblings: list[OwnedKinds],
     ) -> None:
         self.spec, self.owns = spec, spec.owns
         changing_fields = FieldSelector.of(own.fields).fields - {"metadata.name", "metadata.namespace"}
@@ -83,8 +85,15 @@ class ObjectReconciler:
         self._paused_index = f"{_PAUSED}-{spec.name}"
         self._cache.informer.add_index(self._paused_index, lambda obj: [_PAUSED] if is_paused(obj) else [])
         kinds = OwnedKinds(
-            spec.name, spec.owns, self._cache, adopt=bool(spec.adopt), cache_of=cache_of, enqueue=queue.add
+            spec.name,
+            spec.owns,
+            self._cache,
+            adopt=bool(spec.adopt),
+            cache_of=cache_of,
+            enqueue=queue.add,
+            siblings=siblings,
         )
+        siblings.append(kinds)
         fields = status.REPORTED_FIELDS if spec.reports_status else ()
         engine = Engine(spec.name, spec.adopt, kinds, OwnVersions(lambda obj: queue.add(obj.key)), spec.has_opted_out)
         verdicts.selects[spec.name] = self._cache.selects

@@ -10,7 +10,7 @@ from informers import Client, Event, EventType, Object, Reason, RequestTimeout
 from pysedna.controller import Cancelled, Context, Manager, Owns, Result
 from pysedna.controller.children import propagation
 from pysedna.controller.children.tracking import CONTROLLER, PROPAGATION, Owner
-from pysedna.testing import FakeClient, assert_converges
+from pysedna.testing import FakeClient, assert_converges, reconcile_once
 from tests.controller.children.apps import (
     APP,
     JOB,
@@ -314,3 +314,24 @@ def test_a_second_request_that_orphans_while_finalize_runs_is_obeyed(
     app.client.resource(APP).delete(app.key)
     programs.settle()
     assert (app.get(), len(programs.client.stored(*ROLE))) == (None, 1)
+
+
+@pytest.mark.parametrize("ending", ["deletion", "opt-out"])
+def test_a_namespace_is_kept_for_the_kept_child_of_another_reconciler(app: App, ending: str) -> None:
+    def setup(manager: Manager) -> None:
+        owns = [Owns(namespace, prune=True)]
+        manager.reconciler(
+            APP, naming([child(namespace, "data")]), owns=owns, name="a", manages=lambda obj: "spec" not in obj
+        )
+        kept = child(MAP) | {"metadata": {"namespace": "data"}}
+        manager.reconciler(APP, naming([kept]), owns=[Owns(MAP, keep=True, namespaces=["data"])], name="b")
+
+    namespace = ("v1", "Namespace")
+    for name in "ab":
+        reconcile_once(setup, app.client, app.key, name=name)
+    if ending == "deletion":
+        app.client.resource(APP).delete(app.key)
+    else:
+        app.edit(APP, {"spec": {"optOut": True}})
+    reconcile_once(setup, app.client, app.key, name="a", cascade=ending == "deletion")
+    assert app.client.resource(namespace).get("data").deletion_timestamp is None
