@@ -292,6 +292,7 @@ class Manager(Declarations):
             controller = self._add_controller(name, handler, queue, [*handler.watches, *watches], owned, options)
         is_ours = self._lifecycle.key_filter(controller.needs_leadership)
         self._metrics.register_paused(name, lambda: handler.count_paused(is_ours) if self._runs(controller) else 0)
+        self._verdicts.will_judge[name] = lambda obj: self.is_leader() and handler.will_judge(obj)
         self._permits.append(partial(spec.permits, own))
         return controller
 

@@ -81,7 +81,7 @@ class ObjectReconciler:
                 "hangs. To let objects opt in and out, use manages= instead",
                 *(spec.name, str(own.labels or own.fields)),
             )
-        self._cache = cache_of(own)
+        self._cache, self._has_predicates = cache_of(own), bool(own.predicates)
         self._paused_index = f"{_PAUSED}-{spec.name}"
         self._cache.informer.add_index(self._paused_index, lambda obj: [_PAUSED] if is_paused(obj) else [])
         kinds = OwnedKinds(
@@ -112,6 +112,13 @@ class ObjectReconciler:
         # Count only objects that we manage. We do not ask the user's function `manages`, because an exception from it
         # would fail the whole metrics scrape. We check for an entry in `_records`, which only managed objects get.
         return sum(is_ours(obj.key) for obj in paused if self.spec.manages is None or obj.key in self._records)
+
+    def will_judge(self, obj: Object) -> bool:
+        """Return whether every change to the spec of `obj` makes this reconciler report on Ready, provided it runs."""
+        is_our_kind = (obj.api_version, obj.kind) == self._cache.kind and self._cache.covers(obj.key)
+        if not is_our_kind or not self.spec.reports_status or self._has_predicates or obj.deletion_timestamp:
+            return False
+        return self._cache.selects(obj) and not self.spec.has_opted_out(obj)
 
     def reconciled(self) -> list[ObjectKey]:
         """Return the keys of the objects that we manage and have reconciled at least once. Thread-safe."""

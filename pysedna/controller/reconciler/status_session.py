@@ -118,7 +118,7 @@ class StatusSession:
         def report() -> Report:
             if not spec.reports_status:
                 return Report(spec.name)
-            combined = self.shared.verdicts.combine(owner.obj, spec.name, verdict)
+            combined = self.shared.verdicts.combine(self.baseline.seen, owner.obj, spec.name, verdict)
             has_failed = verdict is not None and verdict.is_failure
             sets_ready = not has_failed and combined is not None and self.function_sets_ready()
             # Listing the paused children requires the caches of children. An unreadable cache may be the very reason

@@ -4,9 +4,22 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from typing import NamedTuple
 
 from informers import Object
+from pysedna.controller.helpers.changes import content_of
+from pysedna.controller.reconciler import status
 from pysedna.controller.reconciler.status import Verdict, worst
+from pysedna.controller.reconciler.status_writer import status_of
+
+
+class _Entry(NamedTuple):
+    verdict: Verdict | None  # None if the reconciler has nothing to say about Ready
+    seen: Object  # the version of the object that the reconciler has judged
+
+    def applies_to(self, obj: Object) -> bool:
+        """Return whether `obj` has the spec that was judged. Without the status subresource, any write is a generation."""
+        return self.seen.generation == obj.generation or content_of(self.seen) == content_of(obj)
 
 
 class Verdicts:
@@ -19,21 +32,37 @@ class Verdicts:
         An object can stop matching, for example when its labels change. The reconciler then no longer updates what it
         has reported for the object's Ready condition, so that report is ignored.
         """
+        self.will_judge: dict[str, Callable[[Object], bool]] = {}
+        """For each reconciler, a function that returns whether it is certain to judge each new spec of an object."""
         self._lock = threading.Lock()
-        self._verdicts: dict[str, dict[str, Verdict]] = {}  # by uid and reconciler
+        self._verdicts: dict[str, dict[str, _Entry]] = {}  # by uid and reconciler
 
-    def combine(self, obj: Object, reconciler: str, verdict: Verdict | None) -> Verdict | None:
-        """Store one reconciler's reason and message for the Ready condition of `obj`.
+    def combine(self, seen: Object, obj: Object, reconciler: str, verdict: Verdict | None) -> Verdict | None:
+        """Store one reconciler's verdict on the version `seen` of an object, and return what Ready should say.
 
-        Several reconcilers may handle `obj`. Return the worst of the reasons that they have stored, with its message.
+        Several reconcilers may handle the object, whose latest version is `obj`. The result is the worst of their
+        verdicts. Helm and Flux stop waiting as soon as an object is ready or stalled, so a fast reconciler must not
+        decide for a slow one. The object does not become ready until all reconcilers have judged its current spec, and
+        a failure of an earlier spec does not stall it.
         """
-        if verdict is None:
-            self.forget(obj.uid, reconciler)
+        if len(self.selects) == 1:
+            return verdict
         with self._lock:
-            if verdict is not None:
-                self._verdicts.setdefault(obj.uid, {})[reconciler] = verdict
-            verdicts = self._verdicts.get(obj.uid, {})
-            return worst(each for name, each in verdicts.items() if name == reconciler or self.selects[name](obj))
+            entries = self._verdicts.setdefault(obj.uid, {})
+            entries[reconciler] = _Entry(verdict, seen)
+            others = {name: each for name, each in entries.items() if name != reconciler and self.selects[name](obj)}
+        current = {reconciler, *(name for name, each in others.items() if each.applies_to(obj))}
+        verdicts = [verdict] if verdict is not None else []
+        for name, (other, _) in others.items():
+            if other is not None:
+                verdicts.append(other if name in current else other._replace(stalls=False))
+        if verdicts and any(name not in current and will_judge(obj) for name, will_judge in self.will_judge.items()):
+            # After a restart, the stored status has the missing verdict, unless the spec has changed since.
+            stored = status_of(obj)
+            is_current = stored.get(status.GENERATION) == obj.generation
+            earlier = status.verdict_of(stored) if is_current else None
+            verdicts.append(status.NOT_APPLIED if earlier is None or earlier == status.ON_HOLD else earlier)
+        return worst(verdicts)
 
     def forget(self, uid: str, reconciler: str) -> None:
         """Drop the reason and message that a reconciler has recorded for the object with this uid."""

@@ -1,5 +1,6 @@
 """A failure that no retry will repair sets the condition Stalled, and every failure shows in a gauge."""
 
+import threading
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
@@ -7,12 +8,21 @@ from typing import Any
 import pytest
 
 from informers import ForbiddenError, InformersError, InvalidError, Object
-from pysedna.controller import Context, ControllerError, Manager, Result, TemporaryError, TerminalError, readiness
+from pysedna.controller import (
+    Cancelled,
+    Context,
+    ControllerError,
+    Manager,
+    Result,
+    TemporaryError,
+    TerminalError,
+    readiness,
+)
 from pysedna.controller.children.tracking import LEFT_BEHIND, PAUSED
 from pysedna.controller.reconciler.status import Verdict, worst
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, condition, definition, job, naming
-from tests.support.managers import RunManager
+from tests.support.managers import RunManager, RunningManager
 from tests.support.waiting import eventually
 
 ROLE = ("rbac.authorization.k8s.io/v1", "ClusterRole")
@@ -197,3 +207,53 @@ def test_a_label_that_is_forbidden_does_not_block_the_deletion(app: App) -> None
     app.client.fail_next("patch", "ClusterRole", ForbiddenError("no"))  # type: ignore[attr-defined]
     app.reconcile(reconcile, ROLE)
     assert app.get() is None
+
+
+class TwoReconcilers:
+    """The reconciler "fast" always succeeds. The reconciler "slow" waits for the test, and fails for a broken spec."""
+
+    def __init__(self, app: App) -> None:
+        self.app, self.turns = app, threading.Semaphore(0)
+
+    def manager(self) -> Manager:
+        def slow(obj: Json, context: Context) -> None:
+            while not self.turns.acquire(timeout=0.05):
+                if context.stop.is_set():
+                    raise Cancelled("the manager stops")
+            if obj.get("spec", {}).get("broken"):
+                raise TerminalError("broken")
+
+        manager = Manager(self.app.client, name="apps", http=None)
+        self._fast = manager.reconciler(APP, naming([]), owns=[MAP], name="fast")
+        manager.reconciler(APP, slow, name="slow")
+        return manager
+
+    def after_the_fast_one(self) -> str:
+        """Return the state of the object once the fast reconciler has judged the current spec."""
+        eventually(lambda: self._fast.status().runs)
+        eventually(lambda: self.app.get().get("status", {}).get("observedGeneration") == self.app.get().generation)
+        return readiness(self.app.get()).state
+
+    def let_the_slow_one_reach(self, state: str) -> None:
+        def has_reached() -> bool:
+            self.turns.release()
+            return readiness(self.app.get()).state == state
+
+        eventually(has_reached)
+        eventually(lambda: not self.turns.acquire(blocking=False), interval=0)
+
+
+def test_a_fast_reconciler_decides_neither_success_nor_failure_for_a_slow_one(app: App) -> None:
+    both = TwoReconcilers(app)
+    with RunningManager(both.manager()):
+        assert both.after_the_fast_one() == "InProgress"
+        both.let_the_slow_one_reach("Ready")
+        app.edit(APP, {"spec": {"broken": True}})
+        assert both.after_the_fast_one() == "InProgress"
+        both.let_the_slow_one_reach("Failed")
+    with RunningManager(both.manager()):
+        assert both.after_the_fast_one() == "Failed"
+        both.let_the_slow_one_reach("Failed")
+        app.edit(APP, {"spec": {"broken": False}})
+        assert both.after_the_fast_one() == "InProgress"
+        both.let_the_slow_one_reach("Ready")
