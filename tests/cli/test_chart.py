@@ -76,7 +76,7 @@ def test_each_value_reaches_its_field() -> None:
     manifests("--chart")
     of_pod = {"nodeSelector": {"zone": "a"}, "tolerations": [{"operator": "Exists"}], "priorityClassName": "high"}
     of_pod |= {"affinity": {"nodeAffinity": {}}, "imagePullSecrets": [{"name": "registry"}]}
-    env, image = [{"name": "A", "value": "no: #1"}], {"repository": "fish", "tag": 20301231, "pullPolicy": "Always"}
+    env, image = [{"name": "A", "value": "no: #1"}], {"repository": "fish", "tag": "20301231", "pullPolicy": "Always"}
     resources, prometheus = {"limits": {"memory": "2Gi"}}, {"enabled": True, "labels": {"release": "monitoring"}}
     objects = render("2030", image=image, replicas=0, env=env, resources=resources, prometheus=prometheus, **of_pod)
     deployment = only("Deployment", objects)
@@ -109,7 +109,8 @@ def test_watched_namespaces_get_roles_that_collide_with_no_other_role() -> None:
         ({"watchNamespace": ["a"]}, "watchNamespace"),
         ({"watchNamespaces": "a"}, "watchNamespaces"),
         ({"watchNamespaces": ["tools"]}, "the webhook for Pod would block the start of its own pods"),
-        ({"image": {"tag": 1.1}}, "tag"),
+        ({"image": {"tag": 2.0}}, "tag"),
+        ({"image": {"tag": ""}}, "tag"),
     ],
     ids=str,
 )

@@ -72,16 +72,18 @@ def files(everywhere: Objects, limited: Objects, options: Options, *, blocks_its
 
 def _values(options: Options) -> Mapping[str, tuple[object, Json, str]]:
     """Return the default, the schema and the description of each value."""
-    repository, _, tag = options.image.rpartition(":")
+    name, at, digest = options.image.partition("@")
+    repository, _, tag = name.rpartition(":")
     if not repository or "/" in tag:  # the image has no tag, and any colon belongs to the port of the registry
-        repository, tag = options.image, "latest"
+        repository, tag = name, "latest"
     policies = {"enum": ["", "Always", "IfNotPresent", "Never"]}
-    image = _closed({"repository": _STRING, "tag": {"type": ["string", "integer"]}, "pullPolicy": policies})
+    word = _STRING | {"pattern": r"^\S+$"}  # a number is rejected, because YAML reads the tag 1.10 as 1.1
+    image = _closed({"repository": word, "tag": word, "pullPolicy": policies})
     namespace = _STRING | {"pattern": "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"}
     empty = {"array": list, "object": dict, "string": str}
     return {
         "image": (
-            {"repository": repository, "tag": tag, "pullPolicy": ""},
+            {"repository": repository, "tag": tag + at + digest, "pullPolicy": ""},
             image | {"required": ["repository", "tag"]},
             "Image with pysedna and the controller. An empty pullPolicy means the default of Kubernetes.",
         ),
@@ -157,7 +159,7 @@ def _template(objects: Sequence[Json]) -> str:
             rf"^(.*: ){_REPLICAS}\n",
             _block('if not (kindIs "invalid" .Values.replicas)', r"\1{{ toJson .Values.replicas }}" + "\n"),
         ),
-        (_IMAGE, r'''"{{ .Values.image.repository }}:{{ .Values.image.tag | toJson | trimAll `"` }}"'''),
+        (_IMAGE, '"{{ .Values.image.repository }}:{{ .Values.image.tag }}"'),
         (rf"^( *- --namespace=){WATCHED}\n", _block(f"range {_NAMESPACES}", r"\1{{ . }}" + "\n")),
         (rf"^( *values:)\n *- {WATCHED}$", rf"\1 {{{{ toJson {_NAMESPACES} }}}}"),
         (rf"(?<=: ){WATCHED}$", "{{ quote . }}"),
