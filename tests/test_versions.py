@@ -45,7 +45,8 @@ def variant(**attributes: str) -> type[Any]:
 def test_the_first_class_is_stored_and_all_are_served() -> None:
     versions = [(version["name"], version["served"], version["storage"]) for version in CRD["spec"]["versions"]]
     assert versions == [("v1", True, True), ("v2", True, False), ("v3", True, False)]
-    assert crd(TimerV2, versions=[Timer])["metadata"] == CRD["metadata"] == {"name": "timers.versions.example.com"}
+    assert crd(TimerV2, versions=[Timer])["metadata"] == CRD["metadata"]
+    assert CRD["metadata"]["name"] == "timers.versions.example.com"
 
 
 def test_only_versions_with_different_schemas_need_a_webhook() -> None:

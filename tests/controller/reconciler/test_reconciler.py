@@ -338,7 +338,8 @@ def test_the_values_of_secrets_that_a_reconcile_has_seen_are_not_reported(world:
 
 def test_an_undecodable_object_reports_the_error_until_it_is_corrected(world: World) -> None:
     world.start(lambda app, context: None)
-    (condition,) = world.resize("large")["conditions"]
+    condition, stalled = world.resize("large")["conditions"]
+    assert (stalled["type"], stalled["reason"]) == ("Stalled", "DecodeFailed")
     assert (condition["reason"], "spec.size" in condition["message"]) == ("DecodeFailed", True)
     world.start(lambda app, context: None)
     eventually(lambda: world.controller.status().runs)
