@@ -81,7 +81,7 @@ class Lifecycle:
         self._graceful_timeout = graceful_timeout
         self._inbox: SimpleQueue[str | BaseException] = SimpleQueue()
         self._lock = threading.Lock()
-        self._begun = self._caches_started = False
+        self.has_begun = self._caches_started = False
         self._abandoned = threading.Event()
         self.requests = RequestPool(name)
         self.events = EventBroadcaster(client, on_result=PrometheusEventMetrics(registry))
@@ -159,7 +159,7 @@ class Lifecycle:
     def add_lifespan(self, function: Lifespan[Any]) -> None:
         """See `Manager.lifespan`."""
         with self._lock:
-            if self._begun:
+            if self.has_begun:
                 raise ManagerStopped(f"cannot add a lifespan: manager {self._name!r} has been started")
             if function in self.runtime.lifespans:
                 raise DuplicateName(f"manager {self._name!r} already has the lifespan {function!r}")
@@ -176,9 +176,9 @@ class Lifecycle:
     def run(self, stop: threading.Event | None) -> None:
         """See `Manager.run`."""
         with self._lock:
-            if self._begun:
+            if self.has_begun:
                 raise ManagerStopped(f"manager {self._name!r} has already been run")
-            self._begun = True
+            self.has_begun = True
         failure: BaseException | None = None
         with on_signals(self._inbox.put):
             try:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import inspect
 import threading
+from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -148,7 +149,7 @@ class Manager(Declarations):
         self._resync = resync
         self._controllers: dict[str, Controller] = {}
         self._watched = WatchedKinds(client, self.informers, self.namespaces)
-        self._verdicts = Verdicts()
+        self._verdicts = defaultdict[tuple[str, str], Verdicts](Verdicts)  # by the group and kind of the objects
         self._owned_kinds: list[OwnedKinds] = []
         self._lifecycle = Lifecycle(
             self,
@@ -279,6 +280,7 @@ class Manager(Declarations):
             while_paused,
             manages,
         )
+        verdicts = self._verdicts[kind_of(kind).group, kind_of(kind).kind]
         with self._adding(name, options) as queue:
             handler = ObjectReconciler(
                 spec,
@@ -286,13 +288,16 @@ class Manager(Declarations):
                 queue=queue,
                 cache_of=self._watched.cache,
                 clock=self._clock,
-                verdicts=self._verdicts,
+                verdicts=verdicts,
                 siblings=self._owned_kinds,
             )
             controller = self._add_controller(name, handler, queue, [*handler.watches, *watches], owned, options)
         is_ours = self._lifecycle.key_filter(controller.needs_leadership)
         self._metrics.register_paused(name, lambda: handler.count_paused(is_ours) if self._runs(controller) else 0)
-        self._verdicts.will_judge[name] = lambda obj: self.is_leader() and handler.will_judge(obj)
+        # A manager that has not begun to run may be used by `reconcile_once`, which calls only one of the reconcilers.
+        verdicts.will_judge[name] = lambda obj: (
+            self._lifecycle.has_begun and self._runs(controller) and handler.will_judge(obj)
+        )
         self._permits.append(partial(spec.permits, own))
         return controller
 

@@ -58,7 +58,7 @@ class ObjectReconciler:
 
     :param queue: the controller's work queue
     :param cache_of: returns the cache for a watch
-    :param verdicts: each reconciler's reason and message for the Ready condition, shared within a manager
+    :param verdicts: each reconciler's reason and message for the Ready condition, shared by the reconcilers of a kind
     :param siblings: the owned kinds of the manager's reconcilers. This reconciler adds its own
     """
 
@@ -115,10 +115,9 @@ class ObjectReconciler:
 
     def will_judge(self, obj: Object) -> bool:
         """Return whether every change to the spec of `obj` makes this reconciler report on Ready, provided it runs."""
-        is_our_kind = (obj.api_version, obj.kind) == self._cache.kind and self._cache.covers(obj.key)
-        if not is_our_kind or not self.spec.reports_status or self._has_predicates or obj.deletion_timestamp:
+        if not self.spec.reports_status or self._has_predicates or obj.deletion_timestamp:
             return False
-        return self._cache.selects(obj) and not self.spec.has_opted_out(obj)
+        return self._cache.covers(obj.key) and self._cache.selects(obj) and not self.spec.has_opted_out(obj)
 
     def reconciled(self) -> list[ObjectKey]:
         """Return the keys of the objects that we manage and have reconciled at least once. Thread-safe."""

@@ -1,4 +1,4 @@
-"""`Verdicts`: lets the reconcilers of one manager share the Ready condition of an object."""
+"""`Verdicts`: lets the reconcilers of one kind in one manager share the Ready condition of an object."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ class _Entry(NamedTuple):
     seen: Object  # the version of the object that the reconciler has judged
 
     def applies_to(self, obj: Object) -> bool:
-        """Return whether `obj` has the spec that was judged. Without the status subresource, any write is a generation."""
+        """Return whether `obj` has the spec that was judged."""
+        # Without the status subresource, a write of the status increments the generation too.
         return self.seen.generation == obj.generation or content_of(self.seen) == content_of(obj)
 
 
