@@ -91,9 +91,8 @@ class Cleanup:
             return False
         stored = self._engine.kinds.stored(owner, may_miss=True)
         inside = [child for child in stored if owner.can_be_referenced(child.obj.namespace)]
-        return propagation.FOREGROUND in owner.obj.finalizers or all(
-            each.retention is Retention.KEEP for each in inside
-        )
+        are_gone = all(child.retention is Retention.KEEP for child in inside)
+        return are_gone or propagation.FOREGROUND in owner.obj.finalizers
 
     def delete_late_children(self, ending: Ending) -> None:
         """Delete the children that appeared after the owner was finalized, see `ending.expects_late_children`."""

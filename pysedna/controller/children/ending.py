@@ -29,7 +29,7 @@ These rules hold in every row:
 
 - We keep a child that must outlive its owner (`Retention.KEEP`), and any object that is not certainly ours
   (`retention.is_deletable`).
-- If we keep a child, we also keep the child's Namespace.
+- If we keep one of our children, we also keep that child's Namespace.
 - A paused child is not deleted. If we have to delete it for a deleted owner, the owner waits for the pause to end.
 
 `plan_cleanup` applies the table. The module `cleanup` gathers the facts for it, and sends the requests. A `finalize`
