@@ -15,12 +15,15 @@ from pysedna.controller.reconciler.status_writer import status_of
 
 class _Entry(NamedTuple):
     verdict: Verdict | None  # None if the reconciler has nothing to say about Ready
-    seen: Object  # the version of the object that the reconciler has judged
+    generation: int  # of the version of the object that the reconciler has judged
+    seen: Object | None  # that version. To save memory, None while the kind has only one reconciler
 
     def applies_to(self, obj: Object) -> bool:
         """Return whether `obj` has the spec that was judged."""
+        if self.generation == obj.generation:
+            return True
         # Without the status subresource, a write of the status increments the generation too.
-        return self.seen.generation == obj.generation or content_of(self.seen) == content_of(obj)
+        return self.seen is not None and content_of(self.seen) == content_of(obj)
 
 
 class Verdicts:
@@ -46,16 +49,17 @@ class Verdicts:
         decide for a slow one. The object does not become ready until all reconcilers have judged its current spec, and
         a failure of an earlier spec does not stall it.
         """
-        if len(self.selects) == 1:
-            return verdict
+        is_alone = len(self.selects) == 1
         with self._lock:
             entries = self._verdicts.setdefault(obj.uid, {})
-            entries[reconciler] = _Entry(verdict, seen)
+            entries[reconciler] = _Entry(verdict, seen.generation, None if is_alone else seen)
+            if is_alone:
+                return verdict
             others = {name: each for name, each in entries.items() if name != reconciler and self.selects[name](obj)}
         current = {reconciler, *(name for name, each in others.items() if each.applies_to(obj))}
         verdicts = [verdict] if verdict is not None else []
-        for name, (other, _) in others.items():
-            if other is not None:
+        for name, entry in others.items():
+            if (other := entry.verdict) is not None:
                 verdicts.append(other if name in current else other._replace(stalls=False))
         if verdicts and any(name not in current and will_judge(obj) for name, will_judge in self.will_judge.items()):
             # After a restart, the stored status has the missing verdict, unless the spec has changed since.
