@@ -343,7 +343,7 @@ def test_an_undecodable_object_reports_the_error_until_it_is_corrected(world: Wo
     assert (condition["reason"], "spec.size" in condition["message"]) == ("DecodeFailed", True)
     world.start(lambda app, context: None)
     eventually(lambda: world.controller.status().runs)
-    assert world.status()["conditions"] == [condition]
+    assert world.status()["conditions"] == [condition, stalled]
     assert not world.resize(2)["conditions"]
 
 
