@@ -58,7 +58,7 @@ def test_a_refused_event_is_logged_unless_the_namespace_is_terminating(
     broadcaster.recorder("tester").event(subject, "Normal", "Made", "x")
     broadcaster.start()
     assert broadcaster.stop(20)
-    told = [record.levelname for record in caplog.records if "could not write event" in record.getMessage()]
+    told = [record.levelname for record in caplog.records if "could not write event ns/" in record.getMessage()]
     assert told == [level]
 
 
