@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from collections import defaultdict
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -39,7 +40,7 @@ class Verdicts:
         self.will_judge: dict[str, Callable[[Object], bool]] = {}
         """For each reconciler, a function that returns whether it is certain to judge each new spec of an object."""
         self._lock = threading.Lock()
-        self._verdicts: dict[str, dict[str, _Entry]] = {}  # by uid and reconciler
+        self._verdicts: defaultdict[str, dict[str, _Entry]] = defaultdict(dict)  # by uid and reconciler
 
     def combine(self, seen: Object, obj: Object, reconciler: str, verdict: Verdict | None) -> Verdict | None:
         """Store one reconciler's verdict on the version `seen` of an object, and return what Ready should say.
@@ -51,7 +52,7 @@ class Verdicts:
         """
         is_alone = len(self.selects) == 1
         with self._lock:
-            entries = self._verdicts.setdefault(obj.uid, {})
+            entries = self._verdicts[obj.uid]
             entries[reconciler] = _Entry(verdict, seen.generation, None if is_alone else seen)
             if is_alone:
                 return verdict
