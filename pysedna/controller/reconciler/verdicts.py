@@ -62,7 +62,8 @@ class Verdicts:
         for name, entry in others.items():
             if (other := entry.verdict) is not None:
                 verdicts.append(other if name in current else other._replace(stalls=False))
-        if verdicts and any(name not in current and will_judge(obj) for name, will_judge in self.will_judge.items()):
+        awaited = [will_judge for name, will_judge in self.will_judge.copy().items() if name not in current]
+        if verdicts and any(will_judge(obj) for will_judge in awaited):
             # After a restart, the stored status has the missing verdict, unless the spec has changed since.
             stored = status_of(obj)
             is_current = stored.get(status.GENERATION) == obj.generation
