@@ -174,7 +174,8 @@ def test_a_shop_installs_upgrades_survives_a_failed_migration_and_rolls_back(pla
 
         shops.patch(key, {"spec": {"image": "shop:3"}})
         finish("migrate", "shop:3", "Failed")
-        [ready] = wait_for(shops, key, reports("ChildFailed"))["status"]["conditions"]
+        ready, stalled = wait_for(shops, key, reports("ChildFailed"))["status"]["conditions"]
+        assert (stalled["type"], stalled["message"]) == ("Stalled", ready["message"])
         assert ready["message"].startswith("Job default/books-migrate has failed: BackoffLimitExceeded")
         assert deployments.get(key).generation == web.generation
 
