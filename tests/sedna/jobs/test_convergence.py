@@ -36,6 +36,7 @@ pytestmark = [
 Step = Callable[[FakeClient], None]
 ALL_FAULTS = bool(os.environ.get("ALL_FAULTS"))
 KEY = ObjectKey("ns", "a")
+RESTORE = "restore"  # a job does not take back workers that were restored with it, see docs/concepts/limits.md
 COUNTERS = [f"*.{labels.GENERATION}", f"*.{labels.ROLL}"]  # they depend on how many edits a child has seen
 REFERENCES = [make.model("model"), make.model("little"), make.dataset("data-0"), make.dataset("data-1")]
 # What edited names refer to. With a reference that is missing, the old workers stay on purpose.
@@ -124,7 +125,7 @@ class Scenario:
             quiet=70,
             workloads=False,
             ignore=[*COUNTERS, *ignore],
-            skip=["unreached", *skip],  # each controller owns pods and Services, whether its kind has them or not
+            skip=["unreached", RESTORE, *skip],  # each controller owns pods and Services, even if its kind has none
             replay=None if ALL_FAULTS else sample,
             budget=math.inf,
             **options,
@@ -166,7 +167,7 @@ def kinds_with(lifecycle: type) -> list[str]:
     return [name for name, kind in JOB_KINDS.items() if isinstance(kind.lifecycle, lifecycle)]
 
 
-def check_example(kind: str, *, ignore: Sequence[str] = (), **options: Any) -> None:
+def check_example(kind: str, *, ignore: Sequence[str] = (), skip: Sequence[str] = (), **options: Any) -> None:
     scenario = Scenario(kind)
     if kind in JOB_KINDS:
         example = {"apiVersion": API_VERSION, "kind": kind, "metadata": KEY._asdict(), "spec": make.spec_of(kind)}
@@ -181,6 +182,7 @@ def check_example(kind: str, *, ignore: Sequence[str] = (), **options: Any) -> N
         reset=scenario.reset,
         quiet=70,
         ignore=[*COUNTERS, *ignore],
+        skip=[*skip, RESTORE] if kind in JOB_KINDS else skip,
         budget=20_000 if ALL_FAULTS else 1000,
         **options,
     )
