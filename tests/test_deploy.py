@@ -60,7 +60,7 @@ def test_the_definitions_are_those_of_pysedna_crds() -> None:
 
 
 def test_argo_cd_gets_the_health_rule_of_pysedna_manifests_for_every_kind() -> None:
-    assert yaml.load((DEPLOY / "argocd-cm.yaml").read_text()) == yaml.load(health_patch(crds()))
+    assert yaml.load((DEPLOY / "argocd/argocd-cm.yaml").read_text()) == yaml.load(health_patch(crds()))
 
 
 def test_the_permissions_are_those_that_the_manager_declares() -> None:

@@ -1,5 +1,5 @@
 # Tells Argo CD how to read the health of Sedna's kinds. This file is a patch for Argo CD's ConfigMap, not a manifest.
-# Apply it with: kubectl patch configmap argocd-cm --namespace argocd --patch-file deploy/argocd-cm.yaml
+# Apply it with: kubectl patch configmap argocd-cm --namespace argocd --patch-file deploy/argocd/argocd-cm.yaml
 # If Git or Helm manages that ConfigMap, add these keys there instead.
 data:
   resource.customizations.health.sedna.io_Dataset: &rule |
