@@ -10,6 +10,7 @@ from pysedna.controller import Owns, readiness
 from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.testing.apiserver import workloads
+from pysedna.controller.reconciler.status import is_stalled
 from pysedna.testing.convergence import states
 from pysedna.testing.convergence.scenario import StepRecord
 from pysedna.testing.convergence.world import Record, World
@@ -42,8 +43,10 @@ def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> No
         if record.creator or record.manifest:
             if (state := readiness(obj)).ready:
                 step_record.ready.add(title)
-            elif obj.get("status", {}).get("observedGeneration", 0) >= 0 and state.state == "InProgress":
-                step_record.unready[title] = state.message  # observedGeneration is -1 if the status was never written
+            elif obj.get("status", {}).get("observedGeneration", 0) < 0:
+                continue  # the status was never written
+            elif state.state == "InProgress" or is_stalled(obj.get("status", {})):  # a Job or a pod may fail on purpose
+                step_record.unready[title] = state.message
     step_record.stale = set(world.stale_pods())
     step_record.blocking = {
         states.title(pod): workloads.is_unschedulable(pod) for pod in workloads.blocking_pods(objects)
