@@ -256,7 +256,7 @@ def sedna_manager(folder: Path) -> Iterator[str]:
         options = ["--kubeconfig", cluster.kubeconfig, "--no-leader-elect", "--http", address, "--log-level=debug"]
         with subprocess.Popen([sys.executable, "-m", "pysedna", "manager", *options]) as manager:
             try:
-                eventually(lambda: all(obj.get("status") for resource in resources for obj in resource.iterate()))
+                eventually(lambda: all("conditions" in obj["status"] for each in resources for obj in each.iterate()))
                 for path in ("api/state", "metrics"):
                     with urllib.request.urlopen(f"http://{address}/{path}") as response:
                         yield response.read().decode()
