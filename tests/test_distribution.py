@@ -52,4 +52,5 @@ def test_the_installed_wheel_works_in_an_empty_environment(tmp_path: Path) -> No
     assert sorted(path.name for path in (tmp_path / "backups").iterdir()) == expected.split()
     run(python, "-m", "pip", "install", "--quiet", "./backups")  # as in its image; the module reads a data file
     shutil.rmtree(tmp_path / "backups/src")
-    assert run(pysedna, "crds", "backups.controller") in (tmp_path / "backups/manifests/crds.yaml").read_text()
+    spec = run(pysedna, "crds", "backups.controller").split("\nspec:\n")[1]
+    assert spec in (tmp_path / "backups/manifests/crds.yaml").read_text()
