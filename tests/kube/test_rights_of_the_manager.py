@@ -67,6 +67,7 @@ SELDOM = {
     ("list", "", "events"),  # only while the status page shows a pod that does not start
     ("get", "", "pods"),
     ("get", "", "services"),
+    ("get", "apps", "controllerrevisions"),  # only if the cache of a rollout's records lags
     ("get", "apps", "deployments"),
     ("get", "autoscaling", "horizontalpodautoscalers"),
     ("create", "coordination.k8s.io", "leases"),  # the demo creates the Lease, so that the first manager leads at once
