@@ -9,8 +9,8 @@ from informers import Object, kind_of
 from pysedna.controller import Owns, readiness
 from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
-from pysedna.testing.apiserver import workloads
 from pysedna.controller.reconciler.status import is_stalled
+from pysedna.testing.apiserver import workloads
 from pysedna.testing.convergence import states
 from pysedna.testing.convergence.scenario import StepRecord
 from pysedna.testing.convergence.world import Record, World
