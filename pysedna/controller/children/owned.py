@@ -7,7 +7,7 @@ user removes the label from a child that is no longer desired, the reconciler le
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
@@ -115,23 +115,25 @@ class OwnedKinds:
         :param kind: return only objects of this kind; None for all kinds in `owns`
         :param may_miss: skip the namespaces whose cache has not synced, even if `owner` is being deleted
         """
-        found = self._by_uid(owner, kind, may_miss=may_miss)
+        # `Cache.by_index` skips namespaces whose cache has not synced yet, so it can miss children. Normally that is
+        # fine, because a missed child triggers another reconcile when it arrives in the cache. But an owner that is
+        # being deleted may be gone before that reconcile, and so may a Namespace that we prune.
+        kinds = self._kinds.values() if kind is None else [self[kind]]
+        found = self._by_uid(owner, kinds, needs_all=owner.is_deleted and not may_miss)
         if kind is None and _NAMESPACE in self._kinds:
             ours = {child.obj.name for child in found.values() if child.obj.kind == _NAMESPACE[1]}
-            for sibling in self._siblings if ours else ():
-                for uid, child in sibling._by_uid(owner, None, may_miss=may_miss).items():
+            for sibling in (each for each in self._siblings if ours and each is not self):
+                served = [owned for owned in sibling._kinds.values() if not owned.cache.is_absent()]
+                for uid, child in sibling._by_uid(owner, served, needs_all=not may_miss).items():
                     if child.obj.namespace in ours and child.retention is Retention.KEEP:
                         found.setdefault(uid, child)
         return [*found.values()]
 
-    def _by_uid(self, owner: Owner, kind: tuple[str, str] | None, *, may_miss: bool) -> dict[str, Stored]:
+    def _by_uid(self, owner: Owner, kinds: Iterable[OwnedKind], *, needs_all: bool) -> dict[str, Stored]:
+        """Look the children up. With `needs_all`, wait for every namespace, and raise if one cannot be read."""
         found: dict[str, Stored] = {}  # a kind may be cached in two API versions
-        for owned in self._kinds.values() if kind is None else [self[kind]]:
-            # `Cache.by_index` skips namespaces whose cache has not synced yet, so it can miss children. Normally that
-            # is fine, because a missed child triggers another reconcile when it arrives in the cache. But an owner that
-            # is being deleted may be gone before that reconcile. For such an owner, use the informer's lister, which
-            # waits for every namespace, and raises if one of them cannot be read.
-            by_index = (owned.cache.informer.lister if owner.is_deleted and not may_miss else owned.cache).by_index
+        for owned in kinds:
+            by_index = (owned.cache.informer.lister if needs_all else owned.cache).by_index
             for child in (*by_index(self._index, owner.obj.uid), *by_index(self._index, str(owner.obj.key))):
                 found.setdefault(child.uid, Stored(child, owned.owns))
         return found
