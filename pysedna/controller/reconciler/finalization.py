@@ -42,7 +42,7 @@ class Finalization:
         """
 
         def find_ending() -> Ending:
-            """Look at the evidence now. A second delete request can change the policy at any time."""
+            """Return how the object ends. A second delete request can change the result between two calls."""
             return self._cleanup.find_ending(seen(), children.outcomes.values())
 
         owner, children, session = self._owner, self._children, self._session

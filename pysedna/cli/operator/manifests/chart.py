@@ -19,7 +19,7 @@ from pysedna.cli.operator.manifests.objects import MONITORING_FILE, RESOURCES, O
 from pysedna.cli.operator.manifests.options import Options
 
 HOME, WATCHED = "placeholder-for-the-release", "placeholder-for-a-watched-namespace"
-"""The namespaces with which the objects for a chart have to be built."""
+"""Placeholders for the namespace of the release and for a watched namespace. `_template` replaces both."""
 
 _VALUE = "placeholder-for-value-"  # followed by the path of a value. The field is left out if that value is empty
 _IMAGE, _REPLICAS = "placeholder-for-the-image", "placeholder-for-the-replicas"

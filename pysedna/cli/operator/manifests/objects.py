@@ -194,7 +194,10 @@ def _check_webhooks(declared: Declarations, options: Options) -> None:
 
 
 def blocking_webhook(declared: Declarations) -> str:
-    """Return a kind that the operator needs in order to start, and that its own webhook can reject; or else ""."""
+    """Return the kind of a webhook that could keep the operator's own pods from starting, such as "Pod".
+
+    Return "" if the operator has no such webhook.
+    """
     kinds = (kind_of(webhook.kind) for webhook in declared.webhooks if webhook.failure_policy == "Fail")
     return next((kind.kind for kind in kinds if kind in _NEEDED_TO_START), "")
 
