@@ -224,8 +224,8 @@ class Manager(Declarations):
         After the function has run, the library stores the status of the copy. Other changes to the copy are not stored.
         An exception is recorded as a Warning event. For a custom kind, the library also sets observedGeneration and the
         Ready condition in the status. If the function raises, Ready reports the exception. Otherwise Ready reflects the
-        readiness of the children, unless the function sets Ready itself. The function may be `async`. The library
-        treats the function's return value and exceptions as described in `Reconciler`.
+        readiness of the children, or is True if there is no `owns`, unless the function sets Ready itself. The function
+        may be `async`. The library treats the function's return value and exceptions as described in `Reconciler`.
 
         :param kind: a model class, or (api_version, kind). With a pair, the functions get dicts
         :param reconcile: makes the actual state match the object's desired state, see `Context.apply_children`

@@ -81,6 +81,8 @@ class Reconciliation:
         children, stall, self._record.stall = self._children, self._record.stall, None
         if not self._spec.reports_status or self._session.function_sets_ready():
             return None
+        if not self._spec.owns:
+            return status.SUCCEEDED
         if unready := first_unready([*children.outcomes.values()]):
             # Remove Secret values only from the message, not from the child's name. The name should stay visible even
             # if it equals a value in a Secret, such as a host name.
@@ -89,8 +91,6 @@ class Reconciliation:
             return status.not_ready(child, Readiness(state.state, redacted(self._owner.attempt, message)))
         if children.is_complete:
             return status.ALL_READY
-        if not self._spec.owns:
-            return None  # the reconciler owns no kinds, so the function has no children left to apply
         # The function returned before applying all children, but we advance observedGeneration anyway. If Ready=True
         # from an earlier reconcile stayed, tools such as kstatus would conclude that the new spec is rolled out. So we
         # set Ready to Unknown with the reason NotApplied. There are two exceptions: we keep a valid Ready condition

@@ -22,8 +22,9 @@ READY, STALLED, CHILDREN_LEFT, CHILDREN_PAUSED = "Ready", "Stalled", "ChildrenLe
 RECONCILE_FAILED, FINALIZE_FAILED, DECODE_FAILED = _FAILURES = ("ReconcileFailed", "FinalizeFailed", "DecodeFailed")
 _CHILD_FAILED, _CHILD_NOT_READY, _CHILDREN_READY = "ChildFailed", "ChildNotReady", "ChildrenReady"
 _FINALIZING, _NOT_APPLIED, _PAUSED = "Finalizing", "NotApplied", "Paused"
+_SUCCESSES = (_CHILDREN_READY, "ReconcileSucceeded")  # the reasons with which Ready is True
 # The reasons of the Ready condition, beginning with the most severe.
-_REASONS = (_PAUSED, *_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _FINALIZING, _NOT_APPLIED, _CHILDREN_READY)
+_REASONS = (_PAUSED, *_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _FINALIZING, _NOT_APPLIED, *_SUCCESSES)
 FAILED_REASONS = (*_FAILURES, _CHILD_FAILED)
 PROGRESS_REASONS = (_CHILD_NOT_READY, _FINALIZING)  # with these reasons, Ready=False is a normal part of a change
 CONDITIONS, GENERATION, CONDITION_GENERATION = "conditions", "observedGeneration", "conditions.observedGeneration"
@@ -53,7 +54,7 @@ class Verdict(NamedTuple):
         return self.reason in (RECONCILE_FAILED, _CHILD_FAILED)
 
 
-ALL_READY = Verdict(_CHILDREN_READY)
+ALL_READY, SUCCEEDED = map(Verdict, _SUCCESSES)
 NOT_APPLIED = Verdict(_NOT_APPLIED, "the operator is waiting, and has not applied all resources of this object")
 OPTED_OUT = Verdict(_NOT_APPLIED, "the operator no longer manages this object")
 FINALIZING = Verdict(_FINALIZING, "the operator is cleaning up after this object")
@@ -205,7 +206,7 @@ def _conditions(status: Json) -> list[Json] | None:
 
 def _with_ready(conditions: list[Json], stored: Json | None, verdict: Verdict | None) -> list[Json]:
     if verdict is not None:
-        value = "Unknown" if verdict.reason in (_NOT_APPLIED, _PAUSED) else str(verdict == ALL_READY)
+        value = "Unknown" if verdict.reason in (_NOT_APPLIED, _PAUSED) else str(verdict.reason in _SUCCESSES)
         return _with(conditions, {"type": READY, "status": value, "reason": verdict.reason, "message": verdict.message})
     # `verdict` is None, so this reconcile has nothing to put into Ready. A failed reconcile always has a verdict, so
     # this one has not failed. If Ready shows an earlier failure or pause, it is out of date, so remove it.
