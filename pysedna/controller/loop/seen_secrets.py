@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import re
 import threading
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
@@ -14,6 +15,9 @@ import msgspec
 from informers.redaction import redact
 
 SECRET = ("v1", "Secret")
+# These keys of a Secret say where to connect, and as whom. An error is of little use without their values.
+_PUBLIC_KEYS = frozenset({"host", "port", "username", "database"})
+_USERINFO = re.compile(r"(?:[\w+.-]+://)?+([^:]*:(.*))@", re.DOTALL)  # the groups are "user:password" and "password"
 _LIMIT = 10_000
 _BODIES = 16  # how many response bodies are collected before they are decoded
 
@@ -49,7 +53,8 @@ class SeenSecrets:
     def values(self) -> set[str]:
         """Return each Secret value in four forms: as text, as separate lines, as the repr of its bytes, and in base64.
 
-        Escaped forms of a value are not included, because `informers.redaction.redact` derives them itself.
+        Escaped forms of a value are not included, because `informers.redaction.redact` derives them itself. The values
+        of the keys in `_PUBLIC_KEYS` are left out, except for the credentials of a URL in such a value.
         """
         with self._lock:
             return {*self._decoded, *_values(self._bodies), *_values(self._seen)}
@@ -79,10 +84,14 @@ def _values(objects: Iterable[Mapping[str, Any] | bytes]) -> Iterator[str]:
 
 
 def _spellings(secret: Mapping[str, Any]) -> Iterator[str]:
-    values = [text.encode() for text in (secret.get("stringData") or {}).values()]
-    for value in (*values, *map(base64.b64decode, (secret.get("data") or {}).values())):
-        text = value.decode(errors="replace").strip()
-        yield from (text, repr(value)[2:-1], base64.b64encode(value).decode())
-        # Yield each line of a multi-line value separately, because an error message may not contain the value verbatim.
-        # For example, a template may have indented the lines, or a parser's error may quote only one line.
-        yield from map(str.strip, text.splitlines())
+    entries = [(key, text.encode()) for key, text in (secret.get("stringData") or {}).items()]
+    entries += [(key, base64.b64decode(text)) for key, text in (secret.get("data") or {}).items()]
+    for key, value in entries:
+        text, encoded = value.decode(errors="replace").strip(), base64.b64encode(value).decode()
+        if key not in _PUBLIC_KEYS:
+            yield from (text, repr(value)[2:-1], encoded)
+            # Yield each line of a multi-line value separately, because an error message may not contain the value
+            # verbatim. For example, a template may have indented the lines, or a parser may quote only one line.
+            yield from map(str.strip, text.splitlines())
+        elif userinfo := _USERINFO.match(text):
+            yield from (*userinfo.groups(), encoded)
