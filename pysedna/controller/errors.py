@@ -44,7 +44,7 @@ class TerminalError(ControllerError):
 class TemporaryError(ControllerError):
     """Raised by a reconcile for an expected failure, such as an exceeded quota or a missing permission.
 
-    The key is retried with backoff, as after any other error. The error is logged in one line, without a traceback.
+    The key is retried with backoff, as after any other error. The error is logged as a warning, without a traceback.
 
     :param args: the message
     :param delay: seconds until the retry, in place of the backoff. If the object changes during the delay, the object

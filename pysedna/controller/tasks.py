@@ -21,9 +21,11 @@ from pysedna.controller.children.pause import is_paused
 from pysedna.controller.context import Context
 from pysedna.controller.errors import TemporaryError
 from pysedna.controller.helpers.changes import content_of
+from pysedna.controller.loop import stacks
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import Cache, get_live
 from pysedna.controller.loop.controller import KeyFilter
+from pysedna.controller.loop.failure_log import level_of
 from pysedna.controller.loop.result import Ending, Requeue, Result, decide
 from pysedna.controller.loop.runtime import Runtime
 from workqueue import WorkQueue
@@ -215,7 +217,8 @@ class ObjectTasks:
         secrets = task.attempt.seen_secrets.values()
         has_traceback = not secrets and not decision.terminal and not isinstance(error, TemporaryError)
         message = task.attempt.seen_secrets.redact(describe_exception(error))
-        task.attempt.log.error("the task has failed%s: %s", what, message, exc_info=error if has_traceback else None)
+        exc_info = error.with_traceback(stacks.from_user_code(error.__traceback__)) if has_traceback else None
+        task.attempt.log.log(level_of(error), "the task has failed%s: %s", what, message, exc_info=exc_info)
 
     def _start(self, cached: Object, obj: Object, attempt: Attempt, failures: int) -> _Task:
         attempt.seen_secrets.add(self._cache.kind, obj)  # a decoding error of the model class may quote a secret value

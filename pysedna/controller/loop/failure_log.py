@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import re
 import threading
 import traceback
@@ -12,6 +13,7 @@ from informers import InformersError, ObjectKey
 from informers.redaction import redact
 from informers.support import describe_exception
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
+from pysedna.controller.loop import stacks
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.result import Decision, Ending
 from workqueue import Clock
@@ -59,6 +61,7 @@ class FailureLog:
             attempt.log.debug("reconcile failed again: %s", message)
             return
         expected = isinstance(error, InformersError | TemporaryError | TerminalError | Cancelled)
+        error.with_traceback(stacks.from_user_code(error.__traceback__))
         reference = "" if expected else self._tracebacks.reference(error)
         what = "failed and will not be retried" if decision.terminal else "failed and will be retried"
         if reference is None and secrets:
@@ -66,7 +69,7 @@ class FailureLog:
             if (safe := redact(text, secrets)) != text:
                 reference = f"\n{safe}"  # log the redacted text; with `exc_info`, log handlers would print the secrets
         exc_info = error if reference is None else None
-        attempt.log.error("reconcile %s: %s%s", what, message, reference or "", exc_info=exc_info)
+        attempt.log.log(level_of(error), "reconcile %s: %s%s", what, message, reference or "", exc_info=exc_info)
 
     def forget(self, key: ObjectKey) -> None:
         """Forget the last failure of a key, so that its next failure is logged at once."""
@@ -74,6 +77,11 @@ class FailureLog:
             with self._lock:
                 self._logged.pop(key, None)
                 self._failing.pop(key, None)
+
+
+def level_of(error: BaseException) -> int:
+    """Return the log level of a failure. A `TemporaryError` is an expected failure, so it is only a warning."""
+    return logging.WARNING if isinstance(error, TemporaryError) else logging.ERROR
 
 
 class TracebackLog:

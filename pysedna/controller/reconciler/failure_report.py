@@ -58,7 +58,7 @@ class ReportFailure:
             return
         self._attempt.seen_secrets.add((obj.api_version, obj.kind), obj)
         failure = self._verdict_on(error, is_rejection=is_rejection)
-        self._attempt.recorder.event(obj, "Warning", failure.reason, failure.message)
+        self._attempt.recorder.event(obj, "Warning", failure.reason, failure.message, log=False)  # see FailureLog
         if not is_temporary(error):
             self._record.verdict = failure
         write_error = self._try(lambda: self._session.write(failure))

@@ -245,8 +245,11 @@ def _with_report(
 
 
 def _log_readiness(obj: Object, old: Json, new: Json) -> None:
-    """Log a change of the Ready condition, so that the log shows what a rollout waits for, and when it ends."""
-    if not _log.isEnabledFor(logging.INFO):
+    """Log a change of the Ready condition, so that the log shows what a rollout waits for, and when it ends.
+
+    An exception is left out, because the controller logs it.
+    """
+    if not _log.isEnabledFor(logging.INFO) or ((verdict := status.verdict_of(new)) and verdict.is_failure):
         return
     before, after = (
         [ready.get(field, "") for field in ("status", "reason", "message")] if ready else None
