@@ -261,7 +261,7 @@ class Controller:
         return informer.add_event_handler(on_event=handler, on_gap=self._requeue_all)
 
     def tick(self) -> None:
-        """Queue the keys whose resync is due. Called periodically by `run`.
+        """Queue the keys whose resync is due, and log the reconciles that hang. Called periodically by `run`.
 
         This method is private to the library.
 
@@ -278,6 +278,7 @@ class Controller:
         self._missing = missing
         self._resync_keys(self._resync.take_due(), "its resync is due")
         self.processor.own_writes.prune()
+        self.processor.report_hanging()
 
     def take_over(self, buckets: frozenset[int]) -> None:
         """Take over buckets (shards of keys) that were newly assigned to this replica. Called by the manager.

@@ -36,6 +36,7 @@ class EventLoop:
         self._thread = threading.Thread(target=_serve, args=(started, pool), name=f"{name}-event-loop", daemon=True)
         self._thread.start()
         self._loop = started.result()
+        self.thread_id = self._thread.ident or 0
         self._tasks: set[asyncio.Task[BaseException | None]] = set()  # asyncio keeps only weak references to tasks
 
     def run(self, awaitable: Awaitable[object], attempt: Attempt) -> object:

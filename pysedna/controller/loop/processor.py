@@ -34,6 +34,7 @@ from pysedna.controller.loop.request_pool import RunAll
 from pysedna.controller.loop.result import Decision, Ending, Requeue, Result, decide
 from pysedna.controller.loop.resync import Resync
 from pysedna.controller.loop.runtime import Runtime
+from pysedna.controller.loop.watchdog import Watchdog
 from workqueue import Clock, Statistics, WorkQueue
 
 _log = logging.getLogger(__name__)
@@ -97,7 +98,7 @@ class Processor:
         self._client, self._queue, self._clock, self._gate, self._recorder = client, queue, clock, gate, recorder
         self._workers, self._timeout = workers, timeout
         self._throttle = Throttle(min_interval, clock.now) if min_interval else None
-        self.failures = FailureLog(clock)
+        self.failures, self._watchdog = FailureLog(clock), Watchdog(clock.now, timeout)
         self._lock = threading.Lock()
         self._active = self._runs = 0
         self._seconds = 0.0
@@ -115,11 +116,13 @@ class Processor:
             if debug := _log.isEnabledFor(logging.DEBUG):
                 attempt.log.debug("reconcile started")
             began, existed, decision = self._clock.now(), self._caches[0].has(key), _ABANDONED
+            self._watchdog.begin(attempt)
             try:
                 outcome = self.call(key, attempt)
                 decision = decide(outcome)
             finally:
                 attempt.close()
+                self._watchdog.end(attempt)
                 decision = self._end(attempt, decision, took := self._clock.now() - began)
             if isinstance(outcome, Exception):
                 self.failures.report(key, attempt, outcome, decision)
@@ -173,6 +176,10 @@ class Processor:
             if not self._caches[0].has(key):
                 self.resync.forget(key)
                 self.failures.forget(key)
+
+    def report_hanging(self) -> None:
+        """Log the reconciles that have been running for a long time, see `Watchdog`."""
+        self._watchdog.report(self._workers)
 
     def _may_start(self, key: ObjectKey) -> bool:
         """Return whether `key` can be reconciled now. If it cannot, queue it again."""
@@ -259,7 +266,12 @@ class Processor:
             informer.wait_for_sync(min(_SYNC_SECONDS, self._timeout or math.inf), fail_fast=True)
 
     def _run_coroutine(self, result: Awaitable[object], attempt: Attempt) -> object:
-        return self.runtime.loop().run(result, attempt)
+        loop = self.runtime.loop()
+        self._watchdog.moves_to(attempt, loop.thread_id, result)
+        try:
+            return loop.run(result, attempt)
+        finally:
+            self._watchdog.moves_to(attempt, threading.get_ident())
 
 
 class Throttle:
