@@ -35,9 +35,14 @@ _REMOVED_VERSION = re.compile(r"request to convert CR to an invalid group/versio
 _ALLOCATED = ("clusterIP", "clusterIPs", "healthCheckNodePort")
 # An update cannot remove any field from an object of these kinds.
 _FIXED_AT_CREATION = ("Job", "PersistentVolume", "PersistentVolumeClaim", "Pod")
-_REPLACE_ADVICE = {
-    **dict.fromkeys(("Job", "Pod"), "deletes it even while it runs, and starts it again"),
-    "StatefulSet": "keeps its claims and the pods that still fit (see docs/howto/grow-a-volume.md)",
+_LET_IT_RUN = {
+    kind: f", or use Owns({kind}, update=False), which lets it run, and uses the manifest only for a new {kind}"
+    for kind in ("Job", "Pod")
+}
+_OPTIONS = {  # the advice for a manifest that changes an immutable field
+    **{kind: f"{text}. replace=True would delete it even while it runs" for kind, text in _LET_IT_RUN.items()},
+    "StatefulSet": ", or use Owns(StatefulSet, replace=True), which keeps its claims and the pods that still fit "
+    "(see docs/howto/grow-a-volume.md)",
 }
 _TAKEN = {
     Relation.OWN: ("restored", "its label or owner reference was out of date"),
@@ -164,8 +169,9 @@ def after_rejection(
     # they show that the rejected fields are unchanged.
     if is_same or tracking.PARTS not in stored.annotations:
         advice = "make the manifest match it, or delete it, which loses its data and stops its pods"
+        advice += _LET_IT_RUN.get(desired.id.kind, "")
         raise InvalidChange(f"an immutable field of {desired.id} differs from its manifest: {advice}. {error}")
-    effect, advice = replacement(stored, desired.manifest), _REPLACE_ADVICE.get(desired.id.kind, "")
+    effect, advice = replacement(stored, desired.manifest), _OPTIONS.get(desired.id.kind, "")
     if effect.outcome == "blocked":
         advice = f", because {effect.message}"
     elif retention_of(desired, stored) is Retention.KEEP:
@@ -175,8 +181,6 @@ def after_rejection(
         return deletion(stored, f"{cause}: {effect.message}" if effect.message else cause, effect.propagation)
     elif effect.in_vain:
         advice = f", because {effect.in_vain}"
-    elif advice:
-        advice = f", or use Owns({desired.id.kind}, replace=True), which {advice}"
     raise InvalidChange(f"an immutable field of {desired.id} would change: undo the change{advice}. {error}")
 
 

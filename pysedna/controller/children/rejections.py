@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from informers import InvalidError
+from informers import ApiError, InvalidError
+from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.obstacles import is_occupied
 from pysedna.controller.errors import TemporaryError
 
@@ -20,3 +21,23 @@ def is_final(error: Exception) -> bool:
     The server also answers "422 Invalid" if a node port or an address is occupied, but that may pass by itself.
     """
     return isinstance(error, InvalidChange) or (isinstance(error, InvalidError) and not is_occupied(error))
+
+
+def is_malformed(error: ApiError) -> bool:
+    """Return whether an apply was rejected for an unknown field, a duplicate list entry or a value of the wrong type.
+
+    The server reports these mistakes as "500 InternalError", which looks like a temporary fault of the server.
+    """
+    return "failed to create typed patch object" in error.message
+
+
+def malformed(desired: Desired, error: ApiError, *, exists: bool) -> InvalidError:
+    """Return the error to raise in place of an `error` that `is_malformed`. It names the option that helps."""
+    option = (
+        "update=False), which leaves an existing child as it is"
+        if exists
+        else "strict=False), which creates the child despite an unknown field or a duplicate, as a plain create does"
+    )
+    advice = f"correct the manifest, or use Owns({desired.id.kind}, {option}"
+    message = f"the manifest of {desired.id} cannot be applied: {advice}. {error.message}"
+    return InvalidError(message, verb=error.verb, resource=error.resource, key=error.key)

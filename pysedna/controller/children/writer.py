@@ -24,7 +24,7 @@ from informers import (
     RequestError,
     ScopeError,
 )
-from pysedna.controller.children import fights, plan, tracking
+from pysedna.controller.children import fights, plan, rejections, tracking
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.kinds.rules import KindRules, Postponed
@@ -153,8 +153,9 @@ class ChildWriter:
                 self._memory.unanswered[desired.id] = desired.kind
             if not isinstance(error, ApiError):
                 raise
-            # An apply rejects unknown fields. With strict=False, fall back to a create request, which drops them.
-            if stored is None and not desired.owns.strict and "failed to create typed patch object" in error.message:
+            if rejections.is_malformed(error):
+                if stored is not None or desired.owns.strict:
+                    raise rejections.malformed(desired, error, exists=stored is not None) from None
                 write = plan.lenient_creation(desired, write)
                 return write, self._client.send(desired.kind, desired.id, write)
             if stored is None or write.method != "apply":

@@ -2,8 +2,8 @@
 
 import pytest
 
-from informers import ApiError, Object, ObjectKey
-from pysedna.controller import Context, OwnershipConflict, Owns, owner_reference
+from informers import ApiError, InvalidError, Object, ObjectKey
+from pysedna.controller import Context, OwnershipConflict, Owns, TemporaryError, owner_reference
 from pysedna.controller.children.fights import ROUNDS, Fights
 from pysedna.controller.children.plan import MISSING, Write
 from pysedna.controller.children.tracking import ChildId, Owner
@@ -49,6 +49,25 @@ def test_a_duplicate_variable_is_accepted_only_without_strict(app: App) -> None:
         app.reconcile(naming([pod]), PODS)
     app.reconcile(naming([pod]), Owns(POD, update=False, strict=False))
     assert app.get(POD)["spec"]["containers"][0]["env"] == pod["spec"]["containers"][0]["env"]
+
+
+@pytest.mark.parametrize(("exists", "option"), [(False, "strict=False"), (True, "update=False")])
+def test_the_error_for_a_duplicate_variable_names_the_option_that_helps(app: App, exists: bool, option: str) -> None:
+    pod = child(POD, spec=pod_spec())
+    if exists:
+        app.reconcile(naming([pod]), POD)
+    pod["spec"]["containers"][0]["env"] = [{"name": "P", "value": "/a"}] * 2
+    with pytest.raises(InvalidError, match=rf"Owns\(Pod, {option}\).*duplicate entries"):
+        app.reconcile(naming([pod]), POD)
+    assert [each["type"] for each in app.get()["status"]["conditions"]] == ["Ready", "Stalled"]
+    app.reconcile(naming([pod]), Owns(POD, update=False) if exists else Owns(POD, strict=False))
+
+
+def test_the_error_for_a_changed_pod_advises_to_let_the_pod_run(app: App) -> None:
+    app.reconcile(naming([pod := child(POD, spec=pod_spec())]), POD)
+    pod["spec"]["containers"][0]["args"] = ["--epochs=2"]
+    with pytest.raises(TemporaryError, match=r"use Owns\(Pod, update=False\)"):
+        app.reconcile(naming([pod]), POD)
 
 
 def test_adopt_controlled_prunes_only_what_the_owner_controls(app: App, client: FakeClient) -> None:
