@@ -6,6 +6,7 @@ controllers must get to the state in which the model rests. If they went on from
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
@@ -19,6 +20,7 @@ from pysedna.controller import readiness
 from pysedna.testing import ControlPlane
 from pysedna.testing.apiserver import workloads
 from pysedna.testing.apiserver.workloads import BROKEN
+from pysedna.testing.convergence import node
 from tests.support.waiting import eventually
 from tests.support.workloads import empty_world, job, settle, stateful_set, template, workload
 
@@ -96,7 +98,7 @@ def compare(real: Client, namespace: str, manifest: Json, steps: Sequence[Json |
 def run_pods_until(real: Client, kind: tuple[str, str], key: ObjectKey, expected: Json) -> None:
     def has_arrived() -> bool:
         pods = [pod.to_dict() for pod in real.resource(POD).iterate(namespace=key.namespace)]
-        moves = [*workloads.terminations(pods), *workloads.moves(pods, "2026-01-01T00:00:00Z")]
+        moves = [*node.terminations(pods, time.time()), *node.moves(pods, time.time())]
         for move in moves:
             with suppress(NotFoundError):
                 workloads.send(real, move)

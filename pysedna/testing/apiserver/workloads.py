@@ -1,9 +1,8 @@
 """A small model of how a cluster runs workloads. All functions except `send` are pure.
 
 A "move" is one request that a controller, the scheduler or a kubelet would send. `step` yields the next moves for a
-single workload. The embedded cluster calls `step`, and simulates the nodes with separate code. The test helper
-`assert_converges` calls the function `moves`, which also models a scheduler and the kubelet of a single node. Both
-`step` and `moves` advance only one step at a time, so that an operator sees the intermediate states.
+single workload. Both the embedded cluster and the test helper `assert_converges` call `step`, and each simulates the
+nodes with its own code. `step` advances only one step at a time, so that an operator sees the intermediate states.
 
 The model is simplified. A Deployment owns its pods directly, without a ReplicaSet. In a rollout, it starts one new pod,
 and replaces all remaining pods at once when that pod is ready. A Job does not retry failed pods. A StatefulSet,
@@ -86,7 +85,7 @@ def step(
     match obj["apiVersion"], obj["kind"]:
         case "v1", "PersistentVolumeClaim":
             size = obj.get("spec", {}).get("resources", {}).get("requests", {})
-            yield from _report(obj, phase="Bound", capacity=size)
+            yield from report(obj, phase="Bound", capacity=size)
         case "apps/v1", "Deployment":
             yield from _deployment(obj, _selected_by(obj, _pods_of(obj, objects)), is_stuck)
         case "apps/v1", "DaemonSet":
@@ -95,25 +94,6 @@ def step(
             yield from _stateful_set(obj, objects)
         case "batch/v1", "Job":
             yield from _job(obj, _pods_of(obj, objects), now)
-
-
-def moves(objects: Sequence[Json], now: str) -> Iterator[Move]:
-    """Yield the next requests (moves) of all controllers, the scheduler and the kubelet in a cluster with one node.
-
-    `now` is the current time, as an RFC 3339 timestamp.
-    """
-    for obj in objects:
-        if _is_deleted(obj):
-            continue
-        if (obj["apiVersion"], obj["kind"]) == ("v1", "Pod"):
-            yield from _pod(obj, now)
-        else:
-            yield from map(_scheduled, step(obj, objects, now, nodes=[NODE], is_stuck=_has_failed_to_start))
-
-
-def terminations(objects: Sequence[Json]) -> Iterator[Move]:
-    """Yield the requests (moves) with which a kubelet removes terminating pods once their containers have stopped."""
-    return (Move("remove", obj) for obj in objects if obj["metadata"].get("deletionGracePeriodSeconds"))
 
 
 def is_broken(pod: Json) -> bool:
@@ -160,56 +140,6 @@ def blocking_pods(objects: Sequence[Json]) -> Iterator[Json]:
 # Pods
 
 
-def _scheduled(move: Move) -> Move:
-    """If `move` creates a pod, set the pod's node in the same request, so that no separate binding is needed."""
-    if (move.verb, move.obj["kind"]) != ("create", "Pod") or is_unschedulable(move.obj):
-        return move
-    return Move("create", move.obj | {"spec": {"nodeName": NODE} | move.obj["spec"]})
-
-
-def _has_failed_to_start(pod: Json) -> bool:
-    return is_broken(pod) and bool(pod.get("status", {}).get("conditions"))
-
-
-def _pod(pod: Json, now: str) -> Iterator[Move]:
-    spec, phase = pod.get("spec", {}), _phase(pod)
-    restarts = spec.get("restartPolicy", "Always") == "Always"
-    if not spec.get("containers") or has_finished(pod):
-        return
-    if is_unschedulable(pod):
-        condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
-        yield from _report(pod, phase="Pending", conditions=[condition])
-    elif phase == "Pending" or _has_new_image(pod):
-        if not spec.get("nodeName"):
-            yield Move("bind", pod)
-        crashes = restarts and is_broken(pod)
-        state: Json = {"waiting": {"reason": "CrashLoopBackOff"}} if crashes else {"running": {"startedAt": now}}
-        yield _pod_status(pod, "Running", state, ready=not is_broken(pod))
-    elif not restarts:
-        state = {"terminated": {"exitCode": int(is_broken(pod)), "finishedAt": now}}
-        yield _pod_status(pod, "Failed" if is_broken(pod) else "Succeeded", state, ready=False)
-
-
-def _has_new_image(pod: Json) -> bool:
-    images = {each["name"]: each.get("image", "") for each in pod["spec"]["containers"]}
-    return any(each.get("image") != images.get(each["name"]) for each in pod["status"].get("containerStatuses", ()))
-
-
-def _pod_status(pod: Json, phase: str, state: Json, *, ready: bool) -> Move:
-    common = {"ready": ready, "state": state, "restartCount": 0, "imageID": ""}
-    containers = [
-        {"name": each["name"], "image": each.get("image", ""), **common} for each in pod["spec"]["containers"]
-    ]
-    # Keep the conditions that other controllers have set for the pod's readiness gates. Recognize these conditions by
-    # the slash in their type, as in "example.com/ready".
-    conditions = [each for each in pod.get("status", {}).get("conditions", ()) if "/" in each["type"]]
-    conditions += [{"type": "PodScheduled", "status": "True"}, {"type": "Ready", "status": str(ready)}]
-    name = pod["metadata"].get("generateName") or pod["metadata"]["name"]
-    address = "10.{}.{}.{}".format(*zlib.crc32(name.encode()).to_bytes(4))
-    status = {"phase": phase, "podIP": address, "conditions": conditions, "containerStatuses": containers}
-    return Move("report", pod, status)
-
-
 def _new_pod(owner: Json, labels: Json, name: str = "", **spec: object) -> Move:
     template, parent = owner["spec"]["template"], owner["metadata"]
     # The test helper `assert_converges` identifies a pod with a generated name by the pod's name prefix. A Job and a
@@ -237,7 +167,7 @@ def _deployment(obj: Json, pods: Sequence[Json], is_stuck: Callable[[Json], bool
     progress = {"status": "True", "reason": "NewReplicaSetAvailable" if has_rolled else "ReplicaSetUpdated"}
     if any(map(is_stuck, new)):
         progress = {"status": "False", "reason": "ProgressDeadlineExceeded"}
-    yield from _report(
+    yield from report(
         obj,
         observedGeneration=obj["metadata"]["generation"],
         replicas=len(alive),
@@ -259,7 +189,7 @@ def _daemon_set(obj: Json, pods: Sequence[Json], nodes: Sequence[str]) -> Iterat
     # pod on each node. A node therefore does not count as updated until its old pod is deleted.
     oldest = [pod for node in nodes for pod in islice(filter(_is_active, on_node[node]), 1)]
     ready = sum(map(_is_ready, oldest))
-    yield from _report(
+    yield from report(
         obj,
         observedGeneration=obj["metadata"]["generation"],
         desiredNumberScheduled=len(nodes),
@@ -304,7 +234,7 @@ def _job(job: Json, pods: Sequence[Json], now: str) -> Iterator[Move]:
     if has_finished(job):
         return
     if job["spec"].get("suspend"):
-        yield from _report(job, conditions=[{"type": "Suspended", "status": "True", "reason": "JobSuspended"}])
+        yield from report(job, conditions=[{"type": "Suspended", "status": "True", "reason": "JobSuspended"}])
         yield from (Move("delete", pod) for pod in pods if _is_active(pod))
         return
     # A running pod gets the phase Failed when someone deletes it. In this model, a single failed pod fails the whole
@@ -316,13 +246,13 @@ def _job(job: Json, pods: Sequence[Json], now: str) -> Iterator[Move]:
     status = {"startTime": job.get("status", {}).get("startTime", now), "succeeded": succeeded, "failed": failed}
     ended = {"status": "True", "lastTransitionTime": now}
     if failed:
-        yield from _report(job, **status, conditions=[{"type": "Failed", "reason": "BackoffLimitExceeded", **ended}])
+        yield from report(job, **status, conditions=[{"type": "Failed", "reason": "BackoffLimitExceeded", **ended}])
     elif succeeded >= count:
         complete = {"type": "Complete", "reason": "CompletionsReached", **ended}
-        yield from _report(job, **status, completionTime=now, conditions=[complete])
+        yield from report(job, **status, completionTime=now, conditions=[complete])
     else:
         active = min(parallelism, count - succeeded)
-        yield from _report(job, **status, active=active, ready=sum(map(_is_ready, pods)))
+        yield from report(job, **status, active=active, ready=sum(map(_is_ready, pods)))
         missing = succeeded + active - len(phases)
         yield from (_new_pod(job, {"job-name": job["metadata"]["name"]}) for _ in range(missing))
 
@@ -361,7 +291,7 @@ def _stateful_status(obj: Json, pods: Sequence[Json]) -> Iterator[Move]:
     counts = {"currentReplicas": revisions.count(current), "updatedReplicas": revisions.count(update)}
     counts |= {"replicas": len(pods), "readyReplicas": ready, "availableReplicas": ready}
     generation = obj["metadata"]["generation"]
-    return _report(obj, observedGeneration=generation, currentRevision=current, updateRevision=update, **counts)
+    return report(obj, observedGeneration=generation, currentRevision=current, updateRevision=update, **counts)
 
 
 def _scale_and_roll(obj: Json, pods: dict[int, Json], claims: dict[str, Json]) -> Iterator[Move]:
@@ -430,7 +360,8 @@ def same_status(status: object, other: object) -> bool:
     return _without_empty(status) == _without_empty(other)
 
 
-def _report(obj: Json, **status: object) -> Iterator[Move]:
+def report(obj: Json, **status: object) -> Iterator[Move]:
+    """Yield the request (move) that replaces the status of `obj`, unless `obj` already has this status."""
     if not same_status(status, obj.get("status", {})):
         yield Move("report", obj, {name: value for name, value in status.items() if value})
 

@@ -9,6 +9,7 @@ An *input* is one of the initial `objects` that were passed to `assert_converges
 from __future__ import annotations
 
 import json
+import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
@@ -23,6 +24,7 @@ from pysedna.testing.convergence.judge import Problem, difference, report, stale
 from pysedna.testing.convergence.scenario import Fault, Scenario, ScenarioRun, Step
 from pysedna.testing.convergence.search import Reference, Search
 from pysedna.testing.fake.client import FakeClient
+from pysedna.testing.node_options import PREFIX
 
 # The exceptions with which a controller may reject a value that we generated.
 _REJECTIONS = (InvalidError, BadRequestError, NotFoundError, KindNotFoundError, ValueError)
@@ -157,13 +159,14 @@ class Explorer:
 
     def _edit(self, base: Json, field: edits.EditedField) -> Iterator[Case]:
         search, coverage, name = self._search, self._search.coverage, field.name
-        if search.skips(f"edit:{name}"):
+        if search.skips(f"edit:{name}") or PREFIX in name:
             return
         ways = edits.changes(field) if search.spent < search.budget / 2 else None
         reaches_pods = False
         for way in ways or ():
             values = [*way, *self._references(field)] if edits.texts_in(way) - edits.texts_in(base) else way
             candidates = [(value, edits.put(base, self._schema, field.path, value)) for value in values]
+            candidates = [each for each in candidates if _simulated(each[1]) == _simulated(base)]
             if (choice := self._choose(base, field, candidates)) is None:
                 continue
             value, edited, created = choice
@@ -175,7 +178,7 @@ class Explorer:
             values = [value for way in edits.changes(field, [BROKEN]) for value in way]
             for value in [value for value in values if BROKEN in edits.texts_in(value)][:1]:
                 broken = edits.put(base, self._schema, field.path, value)
-                if self._create_directly(broken) is not None:
+                if _simulated(broken) == _simulated(base) and self._create_directly(broken) is not None:
                     yield self._edit_and_revert(base, field, value, broken, is_good=False)
         is_group = isinstance(field.value, dict) and ("properties" in field.schema or not field.schema)
         if not is_group and name not in coverage.fields and name not in coverage.fields_left_out:
@@ -379,6 +382,14 @@ def _input_changes(
             for value, *_ in edits.changes(field):
                 change = _update(_title(name, value), edits.put(obj, schema, field.path, value))
                 yield name, change, _update("take that back", obj), _REJECTIONS if schema else (Exception,)
+
+
+def _simulated(obj: Json) -> set[str]:
+    """Return the annotations in `obj` that tell the simulation how pods behave.
+
+    These annotations belong to the test and mean nothing to the controller, so no edit may change them.
+    """
+    return {*re.findall(rf'"{re.escape(PREFIX)}[^"]*": "[^"]*"', json.dumps(obj))}
 
 
 def _title(name: str, value: Any) -> str:

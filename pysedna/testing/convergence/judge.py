@@ -9,8 +9,10 @@ from dataclasses import replace
 from itertools import groupby, pairwise
 from typing import NamedTuple
 
+from pysedna.testing.apiserver.workloads import has_finished
 from pysedna.testing.convergence import history, states
 from pysedna.testing.convergence.scenario import ScenarioRun, StepRecord
+from pysedna.testing.node_options import PREFIX
 
 # The number of log lines that a failure report shows around each fault, and at the start and the end of each step.
 _CONTEXT = 8
@@ -19,6 +21,10 @@ _DISTURBANCES = ("recreate", "delete-child", "edit-child")
 # Each of these faults affects a single write. None of them changes a pod or hides a step's changes from the controller.
 # So if a pod runs with an outdated ConfigMap or Secret after one of these faults, the controller is to blame.
 _SHORT_FAULTS = {"crash", "overtake", "rejected", "lost-response", "conflict"}
+_HAS_FINISHED = (
+    "A pod had finished before the edit. If a finished object ignores edits, keep its pods running with the pod "
+    f'annotation {PREFIX}run-seconds: forever, or pass skip=["edit"].\n'
+)
 
 
 class Problem(NamedTuple):
@@ -175,7 +181,7 @@ def report(run: ScenarioRun, problem: Problem, advice: str = "") -> AssertionErr
 
 def _advice(run: ScenarioRun, problem: Problem) -> str:
     ignore = states.patterns(problem.text.splitlines())
-    options = [f"ignore={json.dumps(ignore)}"] if ignore else []
+    options, remark = [f"ignore={json.dumps(ignore)}"] if ignore else [], ""
     if run.faults:
         name, _, target, extended = run.faults[0]
         pattern = (
@@ -184,7 +190,9 @@ def _advice(run: ScenarioRun, problem: Problem) -> str:
         options.append(f'skip=["{pattern}"]')
     elif run.scenario.name.startswith("edit:"):
         options.append(f'skip=["{run.scenario.name.rpartition(":")[0]}"]')
-    return f"If the result is harmless, pass {', or else '.join(options)}." if options else ""
+        if any(obj["kind"] == "Pod" and has_finished(obj) for obj in run.step_records[1].versions):
+            remark = _HAS_FINISHED
+    return f"{remark}If the result is harmless, pass {', or else '.join(options)}." if options else ""
 
 
 def _abridge(lines: Sequence[str]) -> Iterator[str]:

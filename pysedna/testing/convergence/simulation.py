@@ -239,11 +239,11 @@ class _Simulation:
         """Return how many seconds to let pass before a step.
 
         The state after a step is later compared with the state of another run, which creates the same object directly
-        and lets no time pass. If one of the controller's timers fired during a pause, the two states could differ for
+        and lets no time pass. If a timer of the controller or a pod fired during a pause, the states could differ for
         that reason alone. The result is therefore 0 if a timer is due before all pauses of the scenario are over.
         """
         scenario, is_at_rest = self._scenario, self._run.step_records[-2].state is not None
-        has_timer = self._process.next_due() < self._clock.now() + scenario.quiet * (len(scenario.steps) + 1)
+        has_timer = self._next_due() < self._clock.now() + scenario.quiet * (len(scenario.steps) + 1)
         return scenario.quiet if scenario.idles and self._step > 1 and is_at_rest and not has_timer else 0.0
 
     def _call_as_user(self, call: Callable[..., bytes], request: Request, timeout: float | None) -> bytes:
@@ -474,13 +474,18 @@ class _Simulation:
             if version != self._store.version:
                 version, changed = self._store.version, now
             elif not work:
-                due = self._process.next_due()
+                due = self._next_due()
                 if due > changed + (_LAG_SECONDS if self._process.connection.lag else quiet):
                     return
                 # Nothing is left to do until the next timer fires, so advance the clock. The longer nothing has
                 # changed, the further the clock jumps. A controller that polls frequently thus needs only a few
                 # reconciles to get through a simulated hour.
-                self._clock.advance(max(due - now, min(now - changed, changed + quiet - now)) + _TICK)
+                jump = max(due - now, min(now - changed, changed + quiet - now))
+                self._clock.advance(min(jump, self._world.until_next_change()) + _TICK)
+
+    def _next_due(self) -> float:
+        """Return the time on the simulated clock at which the controller or a pod acts next without any other cause."""
+        return min(self._process.next_due(), self._clock.now() + self._world.until_next_change())
 
     def _reconcile(self, controller: Controller, key: ObjectKey) -> None:
         self._controller, self._heading = controller, f"{controller.name} reconciles {key}"

@@ -20,6 +20,7 @@ from pysedna.testing.apiserver.builtin.kinds import BUILT_IN
 from pysedna.testing.apiserver.garbage.collector import GarbageCollector
 from pysedna.testing.apiserver.garbage.object_graph import ObjectGraph
 from pysedna.testing.apiserver.store import Event
+from pysedna.testing.convergence import node
 from pysedna.testing.convergence.scenario import Scenario, StepRecord
 from pysedna.testing.convergence.states import title
 from pysedna.testing.fake.client import FakeClient, backend_of
@@ -214,8 +215,12 @@ class World:
     def next_moves(self) -> list[workloads.Move]:
         """Return the requests that the simulated built-in controllers, such as the Job controller, would send next."""
         objects = self.objects()
-        moves = workloads.moves(objects, rfc3339(time.time())) if self._scenario.workloads else ()
-        return [*workloads.terminations(objects), *moves]
+        moves = node.moves(objects, time.time()) if self._scenario.workloads else ()
+        return [*node.terminations(objects, time.time()), *moves]
+
+    def until_next_change(self) -> float:
+        """Return the seconds until a pod starts, exits or stops by itself. The result may be infinite."""
+        return node.next_change(self.objects(), time.time()) - time.time()
 
     def make(self, move: workloads.Move) -> None:
         """Send a request from `next_moves`. If the server rejects the request, the workload is left unchanged."""

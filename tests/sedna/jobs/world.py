@@ -35,12 +35,12 @@ from pysedna.testing.apiserver import workloads
 from pysedna.testing.apiserver.garbage.collector import GarbageCollector
 from pysedna.testing.apiserver.garbage.object_graph import ObjectGraph
 from pysedna.testing.apiserver.store import Event
-from pysedna.testing.cluster.nodes.node_options import NodeOptions
 from pysedna.testing.cluster.nodes.pod_lifecycle import sync_pod
 from pysedna.testing.cluster.nodes.simulated_nodes import HOST_IP
 from pysedna.testing.convergence import process
 from pysedna.testing.convergence.world import SimulatedClock
 from pysedna.testing.fake.client import backend_of
+from pysedna.testing.node_options import NodeOptions
 from tests.support.waiting import TIMEOUT
 from workqueue.testing import FakeClock
 

@@ -16,8 +16,8 @@ from pysedna.testing.apiserver.garbage.object_graph import ObjectGraph
 from pysedna.testing.cluster.controllers.namespaces import setup_namespaces
 from pysedna.testing.cluster.controllers.workloads import setup_workloads
 from pysedna.testing.cluster.nodes.node_keeper import register_nodes
-from pysedna.testing.cluster.nodes.node_options import NodeOptions
 from pysedna.testing.cluster.nodes.simulated_nodes import setup_simulation, simulated_node
+from pysedna.testing.node_options import NodeOptions
 
 if TYPE_CHECKING:
     from pysedna.testing.cluster.processes.nodes import ProcessNodes

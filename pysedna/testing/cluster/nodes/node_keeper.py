@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 from informers import AlreadyExistsError, InformersError, NotFoundError, Object, ObjectKey
 from informers.kinds import NODE
 from pysedna.controller import Manager, rfc3339, set_condition
-from pysedna.testing.cluster.nodes.node_options import KUBELET_VERSIONS
 from pysedna.testing.cluster.nodes.scheduler import setup_scheduler
 from pysedna.testing.cluster.nodes.stranded_pods import setup_stranded_pods
+from pysedna.testing.node_options import KUBELET_VERSIONS
 
 if TYPE_CHECKING:
     from informers import Client

@@ -13,7 +13,6 @@ from typing import Any
 from informers import Json
 from pysedna.testing.cluster.nodes import containers as c
 from pysedna.testing.cluster.nodes.containers import Timestamps
-from pysedna.testing.cluster.nodes.node_options import NodeOptions
 from pysedna.testing.cluster.nodes.pod_status import (
     advance_in_order,
     final_status,
@@ -22,6 +21,7 @@ from pysedna.testing.cluster.nodes.pod_status import (
     is_removable,
     summary,
 )
+from pysedna.testing.node_options import NodeOptions
 
 _JOB_SECONDS = 1.0
 

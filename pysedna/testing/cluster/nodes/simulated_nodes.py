@@ -14,9 +14,9 @@ from informers import ConflictError, Event, Lister, NotFoundError, Object, Objec
 from informers.kinds import POD
 from pysedna.controller import Context, Manager, Result
 from pysedna.testing.cluster.nodes.node_keeper import OwnNode, node_labels
-from pysedna.testing.cluster.nodes.node_options import NodeOptions
 from pysedna.testing.cluster.nodes.pod_lifecycle import sync_pod
 from pysedna.testing.cluster.statuses import write_pod_status
+from pysedna.testing.node_options import NodeOptions
 
 HOST_IP = "127.0.0.1"
 _SOON = 0.05

@@ -13,7 +13,7 @@ from typing import Any
 from informers import ConflictError, Event, Lister, NotFoundError, Object, ObjectKey, field_index
 from informers.kinds import NODE, POD
 from pysedna.controller import Context, EventRecorder, Manager, Watch
-from pysedna.testing.cluster.nodes.node_options import KUBELET_VERSIONS
+from pysedna.testing.node_options import KUBELET_VERSIONS
 
 NODE_INDEX = "stranded-pods-node"
 

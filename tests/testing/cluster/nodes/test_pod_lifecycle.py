@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from informers.objects.views import Json
-from pysedna.testing.cluster.nodes.node_options import PREFIX, NodeOptions
 from pysedna.testing.cluster.nodes.pod_lifecycle import SyncResult, sync_pod
+from pysedna.testing.node_options import PREFIX, NodeOptions
 
 T0 = 1_800_000_000.0  # a whole second
 

@@ -1,7 +1,7 @@
 """`NodeOptions`, which controls how the pods on simulated nodes behave.
 
-Annotations override the options for a single pod. An annotation is named after its option, for example
-`simulate.pysedna.io/run-seconds`. Invalid values are ignored.
+Annotations override the options for a single pod, both in the embedded cluster and in `assert_converges`. An annotation
+is named after its option, for example `simulate.pysedna.io/run-seconds`. Invalid values are ignored.
 """
 
 from __future__ import annotations
