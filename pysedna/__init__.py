@@ -53,6 +53,7 @@ if TYPE_CHECKING:
         field_changed,
         generation_changed,
         named_by,
+        readiness,
         rule,
     )
 else:
@@ -104,6 +105,7 @@ __all__ = [
     "field_index",
     "generation_changed",
     "named_by",
+    "readiness",
     "rule",
     "to_json",
 ]
