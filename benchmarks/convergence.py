@@ -13,7 +13,7 @@ from programs import ROOT
 from pysedna.testing import assert_converges
 
 CASES = [  # file, kind, spec, goal in seconds
-    ("pysedna/cli/operator/project/controller.py", "BackupPlan", {"volume": "data", "hours": 6}, 5),
+    ("pysedna/cli/operator/project/children/controller.py", "BackupPlan", {"volume": "data", "hours": 6}, 5),
     ("examples/application.py", "App", {"image": "shop:1"}, 30),
 ]
 

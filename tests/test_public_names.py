@@ -133,7 +133,7 @@ def test_each_public_name_is_in_a_guide_or_a_signature_or_has_a_counterpart_in_g
 def test_the_tutorial_the_scaffold_and_the_operators_import_only_from_the_front_doors() -> None:
     files = [
         ROOT / "docs/start/tutorial.md",
-        *ROOT.glob("pysedna/cli/operator/project/*.py"),
+        *ROOT.glob("pysedna/cli/operator/project/**/*.py"),
         *ROOT.glob("examples/**/*.py"),
     ]
     others = [

@@ -9,10 +9,12 @@ from pathlib import Path
 from typing import IO
 
 import pytest
+import yaml
 from click.testing import CliRunner
 
 from informers import Client, Object
 from pysedna.cli import cli
+from pysedna.testing import FakeClient
 
 PLAN, DEPLOYMENT = ("example.com/v1", "BackupPlan"), ("apps/v1", "Deployment")
 PYSEDNA = [sys.executable, "-m", "pysedna"]
@@ -25,7 +27,14 @@ def project(tmp_path: Path) -> Path:
 
 
 @pytest.mark.slow
-def test_the_tests_and_the_linter_of_a_new_project_pass(project: Path) -> None:
+@pytest.mark.parametrize("shape", ["children", "outside-system", "batch-job"])
+def test_the_tests_and_the_linter_of_a_new_project_pass(tmp_path: Path, shape: str) -> None:
+    subprocess.run([*PYSEDNA, "new", "first", "--shape", shape], cwd=tmp_path, check=True)
+    project = tmp_path / "first"
+    example = yaml.safe_load((project / "example.yaml").read_text())
+    client = FakeClient(kinds=[*yaml.safe_load_all((project / "manifests/crds.yaml").read_text())])
+    example["metadata"]["namespace"] = "default"
+    client.resource(example["apiVersion"], example["kind"]).create(example, strict=True)
     for words in (["ruff", "check", "."], ["ruff", "format", "--check", "."], ["pytest", "-p", "no:cacheprovider"]):
         done = subprocess.run([sys.executable, "-m", *words], cwd=project, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr

@@ -139,7 +139,7 @@ def definitions(program: str) -> dict[str, str]:
 
 def test_the_tutorial_builds_the_controller_that_pysedna_new_writes() -> None:
     built = definitions(tutorial()[0])
-    assert built == definitions((ROOT / "pysedna/cli/operator/project/controller.py").read_text())
+    assert built == definitions((ROOT / "pysedna/cli/operator/project/children/controller.py").read_text())
 
 
 def test_the_admission_webhooks_pass_the_tests_that_are_shown_with_them(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,16 +12,28 @@ from pysedna.cli.operator.controller_module import ModuleLocation
 from pysedna.cli.operator.manifests import DEFAULT_FOLDER, folder, generate
 
 TEMPLATE = Path(__file__).parent / "project"
-_FILES = {  # the files of the template, by their directory in the project
+_COMMON = {  # the files that every project has, by their directory in the project
     ".": (".dockerignore", "Dockerfile", "README.md", "pyproject.toml"),
-    "src/PACKAGE": ("backup.sh", "controller.py"),
-    "tests": ("test_controller.py",),
+    "tests": ("test_manifests.py",),
+}
+_SHAPES = {  # the files that the package of a shape has besides controller.py
+    "children": ("backup.sh",),
+    "outside-system": ("consul.py",),
+    "batch-job": (),
 }
 
 
 @click.command("new", short_help="Create a project with a controller, tests and manifests.")
 @click.argument("name")
-def command(name: str) -> None:
+@click.option(
+    "--shape",
+    type=click.Choice([*_SHAPES]),
+    default="children",
+    show_default=True,
+    help="What the operator does: keep children such as Deployments running, manage a system outside the cluster, or "
+    "run pods to completion.",
+)
+def command(name: str, shape: str) -> None:
     """Write a project with a controller, its tests and its manifests into the new directory NAME."""
     from informers.support import needs_extra
     from pysedna.cli.operator.manifests.options import check_name
@@ -36,20 +48,36 @@ def command(name: str) -> None:
     with needs_extra("models", "a new project"):
         import lightkube  # noqa: F401 - `generate` below loads the new project's controller, which needs lightkube
     package = _package_name(name)
-    for place, names in _FILES.items():
-        target = directory / place.replace("PACKAGE", package)
-        target.mkdir(parents=True)
-        for file in names:
-            # The template stores dotfiles without the dot, because copies and builds tend to lose hidden files.
-            text = (TEMPLATE / file.lstrip(".")).read_text()
-            (target / file).write_text(text.replace("PROJECT", name).replace("PACKAGE", package))
+    _copy_template(directory, package, shape)
     (directory / "src" / package / "__init__.py").touch()
     source = ModuleLocation(f"{package}.controller", directory)
     sys.dont_write_bytecode = True  # leave no __pycache__ in the project
     manifests = directory / DEFAULT_FOLDER
     files, _, _ = generate(source, manifests, {"name": name})
     folder.update(manifests, files)
-    click.echo(f"created {name}; next: cd {name}; pysedna run --local --reload {source}")
+    others = " and ".join(other for other in _SHAPES if other != shape)
+    click.echo(f"created {name} with --shape {shape}; the other shapes are {others}")
+    click.echo(f"next: cd {name}; pysedna run --local --reload {source}")
+
+
+def _copy_template(directory: Path, package: str, shape: str) -> None:
+    """Write the files that all projects have, and the files of `shape`."""
+    of_shape = TEMPLATE / shape.replace("-", "_")
+    own = {
+        ".": ("example.yaml",),
+        f"src/{package}": ("controller.py", *_SHAPES[shape]),
+        "tests": ("test_controller.py",),
+    }
+    about = (of_shape / "about.md").read_text()
+    for source, files in ((TEMPLATE, _COMMON), (of_shape, own)):
+        for place, names in files.items():
+            (directory / place).mkdir(parents=True, exist_ok=True)
+            for file in names:
+                # The template stores dotfiles without the dot, because copies and builds tend to lose hidden files.
+                text = (source / file.lstrip(".")).read_text().replace("ABOUT", about)
+                (directory / place / file).write_text(
+                    text.replace("PROJECT", directory.name).replace("PACKAGE", package)
+                )
 
 
 def _package_name(name: str) -> str:

@@ -1,7 +1,4 @@
-import subprocess
-import sys
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 from lightkube.models.apps_v1 import Deployment
@@ -21,12 +18,6 @@ def test_the_deployment_follows_the_plan() -> None:
     pod = to_json(deployment_of(PLAN))["spec"]["template"]["spec"]
     assert pod["volumes"][0]["persistentVolumeClaim"] == {"claimName": "data"}
     assert {"name": "HOURS", "value": "6"} in pod["containers"][0]["env"]
-
-
-def test_the_manifests_are_up_to_date() -> None:
-    command = [sys.executable, "-m", "pysedna", "manifests", "--check", setup.__module__]
-    result = subprocess.run(command, cwd=Path(__file__).parents[1], capture_output=True, text=True, check=False)
-    assert result.returncode == 0, result.stderr
 
 
 def test_the_controller_survives_faults() -> None:

@@ -1,0 +1,84 @@
+"""Runs pods to completion: each Batch starts one pod for each shard of its work."""
+
+from typing import Annotated, Any, Literal
+
+import msgspec
+from lightkube.models.core_v1 import PodTemplateSpec
+from pysedna import Context, CustomResource, Manager, Object, Owns, Status, crd, rule, to_json
+
+POD = ("v1", "Pod")
+FINISHED = ("Succeeded", "Failed")
+
+
+class BatchSpec(msgspec.Struct):
+    template: PodTemplateSpec
+    """The template of the pods. A change does not affect the pods that exist."""
+    shards: Annotated[int, msgspec.Meta(ge=1, le=1000), rule("self == oldSelf", "is immutable")] = 1
+    """The number of pods."""
+
+
+class BatchStatus(Status):
+    phase: Literal["Running", "Succeeded", "Failed"] = "Running"
+    succeeded: int = 0
+    """The number of pods that have succeeded."""
+
+
+class Batch(CustomResource):
+    """Runs one pod for each shard, until all pods have succeeded or one has failed."""
+
+    api_version = "example.com/v1"
+    spec: BatchSpec
+    status: BatchStatus
+
+
+CRD = crd(Batch, columns={"Phase": ".status.phase", "Succeeded": ".status.succeeded"}, max_name_length=59)
+
+
+def pod_of(batch: Batch, shard: int) -> dict[str, Any]:
+    """Return the pod for one shard."""
+    template = to_json(batch.spec.template)
+    metadata, spec = template.get("metadata", {}), template.get("spec", {})
+    variables = [{"name": "SHARD", "value": str(shard)}, {"name": "SHARDS", "value": str(batch.spec.shards)}]
+    for container in spec.get("containers", ()):
+        container["env"] = [*container.get("env", ()), *variables]
+    return {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {
+            "name": f"{batch.name}-{shard}",
+            "labels": metadata.get("labels"),
+            "annotations": metadata.get("annotations"),
+        },
+        "spec": spec | {"restartPolicy": "Never"},
+    }
+
+
+def phase_of(pod: Object) -> str:
+    """Return the phase of a pod. A deleted pod ends as Succeeded or Failed too, but that says nothing of its work."""
+    return "Deleted" if pod.deletion_timestamp else str(pod.get("status", {}).get("phase"))
+
+
+def reconcile(batch: Batch, context: Context) -> None:
+    """Run the pods of a batch, and record how they have ended."""
+    status, pods = batch.status, context.children(POD)
+    if status.phase not in FINISHED:  # a finished batch stays finished, even if its pods are deleted
+        phases = [phase_of(pod) for pod in pods]
+        status.succeeded = phases.count("Succeeded")
+        if "Failed" in phases:
+            status.phase = "Failed"
+        elif status.succeeded == batch.spec.shards:
+            status.phase = "Succeeded"
+    status.set("Ready", status.phase == "Succeeded", reason=status.phase)
+    if status.phase == "Failed":
+        status.set("Stalled", True, reason=status.phase, message="a pod has failed")
+
+    if status.phase in FINISHED:
+        context.apply_children(pod for pod in pods if phase_of(pod) in FINISHED)  # keep their logs, and stop the rest
+    else:
+        context.apply_children(pod_of(batch, shard) for shard in range(batch.spec.shards))
+
+
+def setup(manager: Manager) -> None:
+    """Add the controller to the manager. `pysedna run` calls this function."""
+    # The spec of a pod cannot be changed. And a user's template may repeat a variable, which only strict=False accepts.
+    manager.reconciler(Batch, reconcile, owns=[Owns(POD, update=False, strict=False)])
