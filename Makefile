@@ -141,6 +141,8 @@ lint: $(VENV)/.installed-dev  ## check style, types, docstrings, and the import 
 	$(call MYPY_FOR,win32) -p workqueue -p informers -p leaderelection -p pysedna.controller -p pysedna.admission
 	$(BIN)/mypy examples
 	$(BIN)/mypy --explicit-package-bases examples/network_partition/*.py
+	$(BIN)/mypy examples/postgres/*.py
+	$(BIN)/mypy examples/training/*.py
 	$(BIN)/mypy benchmarks/*.py
 
 lint-workflows:  ## check the workflows for GitHub; needs micromamba

@@ -62,11 +62,10 @@ def test_an_operator_converges(name: str) -> None:
     assert_converges(module["setup"], **ARGUMENTS[name], budget=BUDGET)
 
 
-def test_the_cron_job_passes_its_own_tests() -> None:
-    # In another process, because its module `controller` has the name of that of every new project.
-    subprocess.run(
-        [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"], cwd=EXAMPLES / "cronjob", check=True
-    )
+@pytest.mark.parametrize("folder", ["cronjob", "postgres", "training"])
+def test_an_example_passes_its_own_tests(folder: str) -> None:
+    # In another process, because each of these examples has a module named `controller`.
+    subprocess.run([sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"], cwd=EXAMPLES / folder, check=True)
 
 
 def test_the_added_kind_of_job_converges(monkeypatch: pytest.MonkeyPatch) -> None:

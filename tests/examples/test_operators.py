@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 
 from informers import NotFoundError, Object, Resource
 from pysedna.controller import Manager
@@ -213,3 +214,23 @@ def test_copies_follow_the_secret_and_the_labels_of_namespaces(cluster: Cluster,
         wait_for_deletion(secrets, copy)
         shared.delete("token")
     namespaces.delete("shared-secrets")
+
+
+def test_a_training_is_scaled_retried_and_deleted_after_its_time_to_live(cluster: Cluster, namespace: str) -> None:
+    key, pods = f"{namespace}/mnist", cluster.client.resource("v1", "Pod")
+    manifest = yaml.safe_load((EXAMPLES / "training/mnist.yaml").read_text())
+    manifest["metadata"]["namespace"] = namespace
+    manifest["spec"] |= {"workers": 1, "ttlSecondsAfterFinished": 0}
+    manifest["spec"]["template"]["spec"]["schedulerName"] = "absent"  # only this test writes the status of the pods
+
+    def end_master(run: str, phase: str) -> None:
+        wait_for(pods, f"{key}-master", lambda pod: pod.labels["example.com/run"] == run)
+        pods.patch(f"{key}-master", {"status": {"phase": phase}}, subresource="status")
+
+    with operator(cluster, "training/controller.py", namespace) as jobs:
+        jobs.create(manifest)
+        wait_for(pods, f"{key}-worker-0")
+        jobs.patch(key, {"spec": {"replicas": 2}}, subresource="scale")
+        end_master("retry-0-with-2-workers", "Failed")
+        end_master("retry-1-with-2-workers", "Succeeded")
+        wait_for_deletion(jobs, key)
