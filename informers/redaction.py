@@ -114,15 +114,18 @@ def redact_url(url: str) -> str:
     return scheme + _QUERY.sub(rf"\1{REDACTED}", rest)
 
 
-def redact(text: str, secrets: Iterable[str] = ()) -> str:
+def redact(text: str, secrets: Iterable[str] = (), *, spared: Iterable[str] = ()) -> str:
     """Remove secrets from `text`: credentials in URLs, bearer tokens, private keys and the data of printed Secrets.
 
     :param text: the whole text. Truncate it only after redacting, because a URL that is cut off in the middle of its
         password cannot be recognized.
     :param secrets: further values to remove, such as the token of a request. Values shorter than 6 characters are
         ignored. The values are also found if they are escaped for JSON, Go, Python, a URL or HTML.
+    :param spared: values that stay readable even if one of `secrets` is a part of them, such as a host name that
+        contains the name of a cluster. A value that is itself among `secrets` is not spared.
     """
-    text = _redact_values(text, [secret for secret in secrets if len(secret) >= _SHORTEST_SECRET])
+    values = {secret for secret in secrets if len(secret) >= _SHORTEST_SECRET}
+    text = _redact_values(text, [*values], [value for value in spared if value not in values and value in text])
     if _SECRET_KIND.search(text):
         text = _SECRET_DATA.sub(rf"\1{REDACTED}", text)
     text = _URL.sub(_redact_url_in_text, text)
@@ -131,9 +134,14 @@ def redact(text: str, secrets: Iterable[str] = ()) -> str:
     return text
 
 
-def _redact_values(text: str, values: list[str]) -> str:
-    kept, position = [], 0
+def _redact_values(text: str, values: list[str], spared: list[str]) -> str:
+    kept, position, readable = [], 0, sorted(find_escaped(text, spared), reverse=True)
+    readable_until = 0
     for start, end in sorted(find_escaped(text, values)):
+        while readable and readable[-1][0] <= start:
+            readable_until = max(readable_until, readable.pop()[1])
+        if end <= readable_until:
+            continue
         if start >= position:
             kept.append(text[position:start])
         position = max(position, end)

@@ -10,7 +10,6 @@ import traceback
 from cachetools import FIFOCache, TTLCache
 
 from informers import InformersError, ObjectKey
-from informers.redaction import redact
 from informers.support import describe_exception
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from pysedna.controller.loop import stacks
@@ -18,6 +17,7 @@ from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.result import Decision, Ending
 from workqueue import Clock
 
+_VARYING = re.compile(r"\b[0-9a-fA-F-]{8,}\b|\d+")  # request IDs, times, versions and counts do not make a failure new
 _TRACEBACKS = 1000  # how many logged tracebacks a controller remembers
 _FAILURES = 10_000  # a controller remembers the last failure of at most this many keys
 _REMINDER_SECONDS = 600.0  # time until the same failure is logged again
@@ -54,7 +54,7 @@ class FailureLog:
         with self._lock:
             self.count += 1
             self.last_error, self._failing[key] = message, decision.terminal
-            fingerprint = re.sub(r"\d+", "", message)  # ignore times, versions and counts when comparing messages
+            fingerprint = _VARYING.sub("", message)
             if not (repeated := self._logged.get(key) == fingerprint):
                 self._logged[key] = fingerprint
         if repeated:
@@ -66,7 +66,7 @@ class FailureLog:
         what = "failed and will not be retried" if decision.terminal else "failed and will be retried"
         if reference is None and secrets:
             text = "".join(traceback.format_exception(error)).rstrip()
-            if (safe := redact(text, secrets)) != text:
+            if (safe := attempt.seen_secrets.redact(text)) != text:
                 reference = f"\n{safe}"  # log the redacted text; with `exc_info`, log handlers would print the secrets
         exc_info = error if reference is None else None
         attempt.log.log(level_of(error), "reconcile %s: %s%s", what, message, reference or "", exc_info=exc_info)

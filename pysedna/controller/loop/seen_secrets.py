@@ -8,7 +8,8 @@ import threading
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
+from urllib.parse import unquote
 
 import msgspec
 
@@ -17,9 +18,14 @@ from informers.redaction import redact
 SECRET = ("v1", "Secret")
 # These keys of a Secret say where to connect, and as whom. An error is of little use without their values.
 _PUBLIC_KEYS = frozenset({"host", "port", "username", "database"})
-_USERINFO = re.compile(r"(?:[\w+.-]+://)?+([^:]*:(.*))@", re.DOTALL)  # the groups are "user:password" and "password"
+_USERINFO = re.compile(r"(?:[\w+.-]+://|(?=[^@]*:))(.*)@", re.DOTALL)  # without a scheme, "a@b" is a user name
 _LIMIT = 10_000
 _BODIES = 16  # how many response bodies are collected before they are decoded
+
+
+class _Value(NamedTuple):
+    text: str
+    is_public: bool = False
 
 
 class SeenSecrets:
@@ -32,7 +38,7 @@ class SeenSecrets:
     def __init__(self) -> None:
         self._seen: deque[Mapping[str, Any]] = deque(maxlen=_LIMIT)
         self._bodies: list[bytes] = []
-        self._decoded: dict[str, None] = {}  # the values decoded from earlier bodies, oldest first
+        self._decoded: dict[_Value, None] = {}  # the values decoded from earlier bodies, oldest first
         self._lock = threading.Lock()
 
     def add(self, kind: tuple[str, str], *objects: Mapping[str, Any] | bytes) -> None:
@@ -56,6 +62,9 @@ class SeenSecrets:
         Escaped forms of a value are not included, because `informers.redaction.redact` derives them itself. The values
         of the keys in `_PUBLIC_KEYS` are left out, except for the credentials of a URL in such a value.
         """
+        return {value.text for value in self._all() if not value.is_public}
+
+    def _all(self) -> set[_Value]:
         with self._lock:
             return {*self._decoded, *_values(self._bodies), *_values(self._seen)}
 
@@ -71,11 +80,13 @@ class SeenSecrets:
 
         The function removes the Secret values seen so far, except those in `public`.
         """
-        values = self.values().difference(public)
-        return lambda text: redact(text, values).encode(errors="backslashreplace").decode()
+        found = self._all()
+        values = {value.text for value in found if not value.is_public}.difference(public)
+        spared = [value.text for value in found if value.is_public and value.text]
+        return lambda text: redact(text, values, spared=spared).encode(errors="backslashreplace").decode()
 
 
-def _values(objects: Iterable[Mapping[str, Any] | bytes]) -> Iterator[str]:
+def _values(objects: Iterable[Mapping[str, Any] | bytes]) -> Iterator[_Value]:
     for seen in objects:
         with suppress(ValueError, TypeError, AttributeError):  # a malformed Secret must not hide the reconcile's error
             body = msgspec.json.decode(seen) if isinstance(seen, bytes) else seen
@@ -83,15 +94,17 @@ def _values(objects: Iterable[Mapping[str, Any] | bytes]) -> Iterator[str]:
                 yield from _spellings(secret)
 
 
-def _spellings(secret: Mapping[str, Any]) -> Iterator[str]:
+def _spellings(secret: Mapping[str, Any]) -> Iterator[_Value]:
     entries = [(key, text.encode()) for key, text in (secret.get("stringData") or {}).items()]
     entries += [(key, base64.b64decode(text)) for key, text in (secret.get("data") or {}).items()]
     for key, value in entries:
         text, encoded = value.decode(errors="replace").strip(), base64.b64encode(value).decode()
         if key not in _PUBLIC_KEYS:
-            yield from (text, repr(value)[2:-1], encoded)
             # Yield each line of a multi-line value separately, because an error message may not contain the value
             # verbatim. For example, a template may have indented the lines, or a parser may quote only one line.
-            yield from map(str.strip, text.splitlines())
+            yield from map(_Value, (text, repr(value)[2:-1], encoded, *map(str.strip, text.splitlines())))
         elif userinfo := _USERINFO.match(text):
-            yield from (*userinfo.groups(), encoded)
+            parts = (userinfo[1], *userinfo[1].split(":", 1))  # either the user or the password may be a token
+            yield from map(_Value, (*parts, *map(unquote, parts), encoded))
+        else:
+            yield _Value(text, is_public=True)
