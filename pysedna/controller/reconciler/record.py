@@ -20,6 +20,8 @@ class Record(Memory):
         super().__init__(obj.uid, clock)
         self.verdict = verdict_of(status_of(obj))
         """Our last reason and message for the Ready condition. A temporary server error leaves this value unchanged."""
+        self.objection: Verdict | None = None
+        """The Ready condition that the user's function has last set, unless that condition was True."""
         self.has_applied_all = _has_applied_all(obj) if reports_status else None
         self.stall: Stall | None = None
         """The unready workload that our last Ready condition reported, with the cause that we found in its pods."""

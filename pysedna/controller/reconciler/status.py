@@ -42,6 +42,8 @@ class Verdict(NamedTuple):
     message: str = ""
     stalls: bool = False
     """Whether this is a failure that no retry will repair."""
+    status: str = ""
+    """The status that the user's function has given to Ready. Empty if the reason is ours, and implies the status."""
 
     @property
     def is_failure(self) -> bool:
@@ -101,7 +103,8 @@ def worst(verdicts: Iterable[Verdict]) -> Verdict | None:
 
 def _severity(verdict: Verdict) -> tuple[object, ...]:
     """Return a sort key that puts a pause first. A temporary failure must not hide a failure that stalls the object."""
-    return verdict.reason != _PAUSED, not verdict.stalls, _REASONS.index(verdict.reason), verdict.message
+    reason = _CHILD_NOT_READY if verdict.status else verdict.reason
+    return reason != _PAUSED, not verdict.stalls, _REASONS.index(reason), verdict.message
 
 
 def describe_left(children: Sequence[ChildId]) -> str:
@@ -174,6 +177,13 @@ def verdict_of(status: Json) -> Verdict | None:
     return Verdict(ready["reason"], str(ready.get("message", "")), stalls)
 
 
+def objection_of(status: Json) -> Verdict | None:
+    """Return the Ready condition that the user's function has set in `status`, unless that condition is True."""
+    if (ready := ready_of(status)) is None or ready.get("status") in (None, "", "True"):
+        return None
+    return Verdict(str(ready.get("reason", "")), str(ready.get("message", "")), status=str(ready["status"]))
+
+
 def has_current_ready_of_function(status: Json, generation: int) -> bool:
     """Return whether the user's function has set the Ready condition in `status`, and that condition is still valid.
 
@@ -207,6 +217,7 @@ def _conditions(status: Json) -> list[Json] | None:
 def _with_ready(conditions: list[Json], stored: Json | None, verdict: Verdict | None) -> list[Json]:
     if verdict is not None:
         value = "Unknown" if verdict.reason in (_NOT_APPLIED, _PAUSED) else str(verdict.reason in _SUCCESSES)
+        value = verdict.status or value
         return _with(conditions, {"type": READY, "status": value, "reason": verdict.reason, "message": verdict.message})
     # `verdict` is None, so this reconcile has nothing to put into Ready. A failed reconcile always has a verdict, so
     # this one has not failed. If Ready shows an earlier failure or pause, it is out of date, so remove it.

@@ -118,7 +118,9 @@ class StatusSession:
         def report() -> Report:
             if not spec.reports_status:
                 return Report(spec.name)
-            combined = self.shared.verdicts.combine(self.baseline.seen, owner.obj, spec.name, verdict)
+            combined = self.shared.verdicts.combine(
+                self.baseline.seen, owner.obj, spec.name, verdict or self._objection()
+            )
             has_failed = verdict is not None and verdict.is_failure
             sets_ready = not has_failed and combined is not None and self.function_sets_ready()
             # Listing the paused children requires the caches of children. An unreadable cache may be the very reason
@@ -145,6 +147,17 @@ class StatusSession:
         """Store only the function's status changes, if any, because the reconcile has not finished."""
         if self.is_changed():
             self._store(self.change(), None, self._attempt.client_for(_STATUS_SECONDS))
+
+    def _objection(self) -> Verdict | None:
+        """Return the function's own Ready condition if that is not True, so that other reconcilers respect it."""
+        objection = None
+        if self._subject is not None and len(self.shared.verdicts.selects) > 1 and self.function_sets_ready():
+            objection = status.objection_of(self._subject.status())
+            # An unchanged condition in a dict may come from another reconciler, and we must not keep that alive.
+            if objection != self.record.objection and not self._subject.sets_ready(or_keeps=False):
+                objection = None
+        self.record.objection = objection
+        return objection
 
     def _store(self, change: Change, report: Reporter | None, client: Client) -> None:
         """Write the status.

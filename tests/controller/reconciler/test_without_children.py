@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import logging
 import traceback
+import uuid
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from typing import Any
 
 import pytest
 
 from pysedna import Context, CustomResource, Manager, ObjectMeta, Result, Status, TemporaryError, TerminalError
+from pysedna.controller.driver import Driver
 from pysedna.testing import FakeClient, reconcile_once, running_manager
 from tests.support.waiting import eventually
 
@@ -63,6 +65,41 @@ def test_the_function_can_say_that_the_object_is_not_ready_yet(client: FakeClien
     assert [ready_after(client, EARLIER["a wait"])[:2] for _ in range(2)] == [("False", "Creating")] * 2
 
 
+@pytest.mark.parametrize("kind", [Bucket, ("example.com/v1", "Bucket")], ids=["model", "dict"])
+def test_the_success_of_another_reconciler_does_not_overrule_the_function(client: FakeClient, kind: Any) -> None:
+    def wait(bucket: Any, context: Context) -> None:
+        ready = {"type": "Ready", "status": "False", "reason": "Creating", "message": ""}
+        if isinstance(bucket, Bucket):
+            bucket.status.set("Ready", False, reason="Creating")
+        elif not any(ready.items() <= each.items() for each in bucket["status"].get("conditions", ())):
+            bucket["status"]["conditions"] = [ready]
+
+    manager = Manager(client, name="test", http=None)
+    controllers = [
+        manager.reconciler(kind, wait, name="storage"),
+        manager.reconciler(Bucket, lambda bucket, context: None, name="billing"),
+    ]
+    with ExitStack() as stack:
+        steps = [(each, stack.enter_context(Driver(each).stepping())) for each in controllers]
+        for controller, process in steps * 2:
+            controller.cache.informer.step()
+            controller.enqueue(KEY)
+            key = controller.queue.get(0)
+            assert process(key) is None
+            controller.queue.done(key)
+            [ready] = client.resource(Bucket).get(KEY).status.conditions
+            assert (ready.status, ready.reason) == ("False", "Creating")
+
+
+def test_a_new_request_id_does_not_make_a_failure_new(client: FakeClient, caplog: pytest.LogCaptureFixture) -> None:
+    def reconcile(bucket: Bucket, context: Context) -> None:
+        raise TemporaryError(f"request {uuid.uuid4()} has failed")
+
+    with running_manager(lambda manager: manager.reconciler(Bucket, reconcile), client) as manager:
+        eventually(lambda: manager.controllers()[0].status().failures >= 4)
+    assert caplog.text.count("has failed") == 1
+
+
 @pytest.mark.parametrize(
     ("values", "text", "shown"),
     [
@@ -70,6 +107,11 @@ def test_the_function_can_say_that_the_object_is_not_ready_yet(client: FakeClien
         ({"database": "orders", "port": "pg-port"}, "orders at pg-port", "orders at pg-port"),
         ({"user": "postgres", "Host": "db.internal"}, "postgres at db.internal", "[redacted] at [redacted]"),
         ({"username": "postgres", "password": "postgres"}, "user postgres", "user [redacted]"),
+        ({"host": "prod-db.internal", "cluster": "prod-db"}, "prod-db.internal prod-db", "prod-db.internal [redacted]"),
+        ({"username": "postgres", "password": "postgres-1"}, "postgres with postgres-1", "postgres with [redacted]"),
+        ({"username": "deploy@server"}, "user deploy@server", "user deploy@server"),
+        ({"host": "https://bob:p%40ssw0rd@db"}, "bad password p@ssw0rd", "bad password [redacted]"),
+        ({"host": "https://a-long-token@git"}, "bad token a-long-token", "bad token [redacted]"),
         ({"host": "admin:s3cr3t-x@db"}, "no route to admin:s3cr3t-x@db", "no route to [redacted]@db"),
         ({"database": "postgres://app:s3cr3t x@db/orders"}, "bad password s3cr3t x", "bad password [redacted]"),
         ({"host": "https://app:s3cr3t-x@db/a"}, "GET https://app:s3cr3t-x@db/a", "GET https://[redacted]@db/a"),
