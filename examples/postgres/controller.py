@@ -2,6 +2,7 @@
 
 import base64
 import hashlib
+import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Annotated, Any
@@ -79,8 +80,8 @@ async def read_secret(context: Context, key: ObjectKey) -> Object:
 
 
 def value_of(secret: Object, name: str, default: str = "") -> str:
-    if not (value := base64.b64decode(secret.get("data", {}).get(name, "")).decode() or default):
-        raise TemporaryError(f"the Secret {secret.key} has no key {name}", delay=RETRY_SECONDS)
+    if not (value := base64.b64decode(secret.get("data", {}).get(name, "")).decode() or default) or "\0" in value:
+        raise TemporaryError(f"the Secret {secret.key} has no valid key {name}", delay=RETRY_SECONDS)
     return value
 
 
@@ -95,7 +96,7 @@ async def connect(context: Context) -> AsyncIterator[Connection]:
             user=value_of(secret, "username"),
             password=value_of(secret, "password"),
             dbname=value_of(secret, "database", "postgres"),
-            sslmode=value_of(secret, "sslmode", "verify-full"),
+            sslmode=os.environ.get("PGSSLMODE", "verify-full"),
             client_encoding="utf8",
             connect_timeout=10,
             autocommit=True,
@@ -106,11 +107,21 @@ async def connect(context: Context) -> AsyncIterator[Connection]:
         raise TemporaryError(" ".join(str(error).split()), delay=RETRY_SECONDS) from error
 
 
-# The server may have other roles and databases. We write a comment on each one that we create, and touch no other.
+# The server may have other roles and databases. We mark each one when we create it, and touch no other.
 
 
 def comment_for(key: ObjectKey) -> str:
+    """Return the mark of a role."""
     return f"managed by the Kubernetes object {key}"
+
+
+def oid_for(key: ObjectKey) -> int:
+    """Return the mark of a database, which is its ID. OIDs below 16384 are reserved.
+
+    A comment would not do. The database's owner can change the comment, and a crash could come between CREATE DATABASE
+    and COMMENT, because the two statements cannot share a transaction.
+    """
+    return 16384 + int.from_bytes(hashlib.sha256(str(key).encode()).digest()) % 2_000_000_000
 
 
 def not_ours(what: str) -> TemporaryError:
@@ -125,7 +136,7 @@ class StoredRole(msgspec.Struct):
 
 
 class StoredDatabase(msgspec.Struct):
-    comment: str | None
+    oid: int
     owner: str
 
 
@@ -136,7 +147,7 @@ async def find_role(connection: Connection, name: str) -> StoredRole | None:
 
 
 async def find_database(connection: Connection, name: str) -> StoredDatabase | None:
-    columns = "shobj_description(oid, 'pg_database'), pg_get_userbyid(datdba)"
+    columns = "oid, pg_get_userbyid(datdba)"
     row = await (await connection.execute(f"SELECT {columns} FROM pg_database WHERE datname = %s", [name])).fetchone()
     return StoredDatabase(*row) if row else None
 
@@ -182,20 +193,6 @@ async def finalize_role(role: PostgresRole, context: Context) -> None:
 # Databases
 
 
-async def create_database(connection: Connection, database: PostgresDatabase) -> None:
-    """Create a database that has our comment from the moment that it has its name.
-
-    CREATE DATABASE cannot be part of a transaction. If we crashed before COMMENT, the database would look like someone
-    else's. So we create a draft that is named after the object's uid, and rename the draft together with the comment.
-    """
-    draft, name = Identifier(database.metadata.uid), Identifier(database.name)
-    if await find_database(connection, database.metadata.uid) is None:
-        await connection.execute(SQL("CREATE DATABASE {}").format(draft))
-    async with connection.transaction():
-        await connection.execute(SQL("COMMENT ON DATABASE {} IS {}").format(draft, comment_for(database.key)))
-        await connection.execute(SQL("ALTER DATABASE {} RENAME TO {}").format(draft, name))
-
-
 async def reconcile_database(database: PostgresDatabase, context: Context) -> Result | None:
     if context.dry_run:
         return None
@@ -204,10 +201,11 @@ async def reconcile_database(database: PostgresDatabase, context: Context) -> Re
         if (role := await find_role(connection, owner.name)) is None or role.comment != comment_for(owner):
             raise TemporaryError(f"waiting for the PostgresRole {owner}", delay=RETRY_SECONDS)
         if (stored := await find_database(connection, database.name)) is None:
-            await create_database(connection, database)
-        elif stored.comment != comment_for(database.key):
+            await connection.execute(SQL("CREATE DATABASE {} OID {}").format(name, oid_for(database.key)))
+        elif stored.oid != oid_for(database.key):
             raise not_ours(f"database {database.name}")
         if stored is None or stored.owner != owner.name:
+            await connection.execute(SQL("REVOKE ALL ON DATABASE {} FROM PUBLIC").format(name))  # keep other roles out
             await connection.execute(SQL("ALTER DATABASE {} OWNER TO {}").format(name, Identifier(owner.name)))
             context.log.info("set the owner of the database")
     return Result(requeue_after=POLL_SECONDS)
@@ -215,8 +213,7 @@ async def reconcile_database(database: PostgresDatabase, context: Context) -> Re
 
 async def finalize_database(database: PostgresDatabase, context: Context) -> None:
     async with connect(context) as connection:
-        await connection.execute(SQL("DROP DATABASE IF EXISTS {}").format(Identifier(database.metadata.uid)))
-        if (stored := await find_database(connection, database.name)) and stored.comment == comment_for(database.key):
+        if (stored := await find_database(connection, database.name)) and stored.oid == oid_for(database.key):
             await connection.execute(SQL("DROP DATABASE {}").format(Identifier(database.name)))
 
 

@@ -80,11 +80,12 @@ def server(started: Server) -> Server:
 
 
 @pytest.fixture
-def client(server: Server) -> FakeClient:
+def client(server: Server, monkeypatch: pytest.MonkeyPatch) -> FakeClient:
     """A cluster with the Secret for the server, and with the objects of shop.yaml."""
+    monkeypatch.setenv("PGSSLMODE", "disable")
     login = {"host": "127.0.0.1", "port": str(server.port), "username": "postgres", "password": ADMIN_PASSWORD}
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": SERVER._asdict()}
-    client = FakeClient(secret | {"stringData": login | {"sslmode": "disable"}}, kinds=CRDS)
+    client = FakeClient(secret | {"stringData": login}, kinds=CRDS)
     for obj in yaml.safe_load_all(Path(__file__).with_name("shop.yaml").read_text()):
         obj["metadata"]["namespace"] = "default"
         client.resource(obj["apiVersion"], obj["kind"]).create(obj)
@@ -161,7 +162,8 @@ def test_a_role_is_dropped_after_its_database(client: FakeClient, server: Server
     with pytest.raises(TemporaryError, match="owner of database orders"):
         reconcile(client, ROLE)
     reconcile(client, DATABASE, ROLE)
-    assert server.names() == client.resource(PostgresRole).list().items == []
+    assert server.names() == []
+    assert not client.resource(PostgresRole).list().items
 
 
 @pytest.mark.parametrize(
@@ -180,17 +182,13 @@ def test_what_someone_else_has_created_is_neither_changed_nor_dropped(
     assert statement.split()[-1] in server.names()
 
 
-@pytest.mark.parametrize(("is_deleted", "left"), [(False, ["orders", "shop"]), (True, ["shop"])])
-def test_a_crash_during_the_creation_of_a_database_leaves_no_draft(
-    client: FakeClient, server: Server, is_deleted: bool, left: list[str]
-) -> None:
+def test_a_database_waits_for_its_owner_and_keeps_other_roles_out(client: FakeClient, server: Server) -> None:
     with pytest.raises(TemporaryError, match="waiting for the PostgresRole default/shop"):
         reconcile(client, DATABASE)
-    server.run(f'CREATE DATABASE "{client.resource(PostgresDatabase).get(DATABASE).metadata.uid}"')
-    if is_deleted:
-        client.resource(PostgresDatabase).delete(DATABASE)
     reconcile(client, ROLE, DATABASE)
-    assert server.names() == left
+    server.run("CREATE ROLE other LOGIN PASSWORD 'other'")
+    with pytest.raises(psycopg.OperationalError, match="permission denied"):
+        server.connect("other", "other", "orders")
 
 
 def test_ready_names_the_server_and_the_user_that_was_rejected(client: FakeClient) -> None:
