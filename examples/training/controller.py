@@ -128,7 +128,9 @@ def reconcile(job: TrainingJob, context: Context) -> Result | None:
         context.apply_children(pod for pod in pods if phase_of(pod) in FINISHED)  # keep their logs, and stop the rest
         return expire(job, context)
     ranks = range(job.spec.workers + 1) if status.phase in ("Pending", "Running") else ()
-    context.apply_children([service_of(job), *(pod_of(job, rank) for rank in ranks)])  # deletes all other pods
+    # A pod from a backup has no owner. Such a pod is deleted only after it has been passed, and so taken back.
+    restored = [] if ranks else [pod for pod in pods if pod.controller is None]
+    context.apply_children([service_of(job)], [*(pod_of(job, rank) for rank in ranks), *restored])  # deletes the rest
     return None
 
 

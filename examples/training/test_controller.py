@@ -44,6 +44,10 @@ def evict(client: FakeClient) -> None:
     client.resource(POD).delete(f"{KEY}-worker-0")
 
 
+def orphan(client: FakeClient) -> None:
+    client.resource(KIND).delete(KEY, propagation="Orphan")
+
+
 def has(phase: str, *, pods: int, retries: int = 0) -> Step:
     def check(client: FakeClient) -> None:
         status = client.resource(TrainingJob).get(KEY).status
@@ -76,6 +80,7 @@ SCENARIOS: dict[str, list[Step | timedelta]] = {
         has("Running", pods=2),
     ],
     "scaling restarts all pods": [create(), edit(workers=2), has("Running", pods=3)],
+    "pods from a backup make way": [create(), orphan, create(workers=2), has("Running", pods=3)],
     "a finished job ignores edits": [create(), SUCCEED, edit(workers=2), has("Succeeded", pods=1)],
     "a finished job expires": [create(ttlSecondsAfterFinished=80_000), SUCCEED, has("Succeeded", pods=1), DAY, is_gone],
 }
