@@ -19,8 +19,8 @@ class BatchSpec(msgspec.Struct):
 
 class BatchStatus(Status):
     phase: Literal["Running", "Succeeded", "Failed"] = "Running"
-    succeeded: int = 0
-    """The number of pods that have succeeded."""
+    succeeded: list[str] = msgspec.field(default_factory=list)
+    """The pods that have succeeded. Such a pod does not run again, even if it is deleted."""
 
 
 class Batch(CustomResource):
@@ -31,7 +31,7 @@ class Batch(CustomResource):
     status: BatchStatus
 
 
-CRD = crd(Batch, columns={"Phase": ".status.phase", "Succeeded": ".status.succeeded"}, max_name_length=59)
+CRD = crd(Batch, columns={"Phase": ".status.phase"}, max_name_length=59)
 
 
 def pod_of(batch: Batch, shard: int) -> dict[str, Any]:
@@ -62,11 +62,10 @@ def reconcile(batch: Batch, context: Context) -> None:
     """Run the pods of a batch, and record how they have ended."""
     status, pods = batch.status, context.children(POD)
     if status.phase not in FINISHED:  # a finished batch stays finished, even if its pods are deleted
-        phases = [phase_of(pod) for pod in pods]
-        status.succeeded = phases.count("Succeeded")
-        if "Failed" in phases:
+        status.succeeded = sorted({*status.succeeded, *(pod.name for pod in pods if phase_of(pod) == "Succeeded")})
+        if any(phase_of(pod) == "Failed" for pod in pods):
             status.phase = "Failed"
-        elif status.succeeded == batch.spec.shards:
+        elif len(status.succeeded) == batch.spec.shards:
             status.phase = "Succeeded"
     status.set("Ready", status.phase == "Succeeded", reason=status.phase)
     if status.phase == "Failed":
@@ -75,7 +74,9 @@ def reconcile(batch: Batch, context: Context) -> None:
     if status.phase in FINISHED:
         context.apply_children(pod for pod in pods if phase_of(pod) in FINISHED)  # keep their logs, and stop the rest
     else:
-        context.apply_children(pod_of(batch, shard) for shard in range(batch.spec.shards))
+        done, desired = set(status.succeeded), (pod_of(batch, shard) for shard in range(batch.spec.shards))
+        to_run = [pod for pod in desired if pod["metadata"]["name"] not in done]
+        context.apply_children([*to_run, *(pod for pod in pods if pod.name in done)])
 
 
 def setup(manager: Manager) -> None:
