@@ -224,4 +224,4 @@ def setup(manager: Manager) -> None:
     manager.reconciler(
         PostgresDatabase, reconcile_database, finalize=finalize_database, watches=[owners], workers=4, timeout=30
     )
-    manager.permit(SECRET, "get", names=[SERVER.name], namespace=SERVER.namespace)
+    manager.permit(SECRET, "get")  # the watch has only the metadata, so the values are read from the API server

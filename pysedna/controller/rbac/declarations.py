@@ -85,7 +85,7 @@ def controller_permits(
     for watch in (own, *watches):
         # `Context.get` needs the verb "get" when a cache cannot answer. Granting "get" exposes no additional data,
         # because the watch already needs "list".
-        yield for_selected(watch.kind, watch, ["get", "list", "watch"])
+        yield for_selected(watch.kind, watch, ["list", "watch"] if watch.metadata_only else ["get", "list", "watch"])
     namespaced = resources[own.kind].namespaced
     yield for_selected(own.kind, own, ["get"])  # to read the object again after a conflict
     yield Permit(_EVENT, _RECORD, own.namespaces if namespaced else "default")
