@@ -81,7 +81,7 @@ def test_the_pause_leaves_the_status_of_a_reconciler_without_children(app: App) 
     for patch in (PAUSE, RELEASE):
         app.edit(APP, patch)
         app.reconcile(lambda obj, context: None)
-    assert condition(app.get()) is None
+    assert condition(app.get())["reason"] == "ReconcileSucceeded"
 
 
 def test_an_object_that_was_created_paused_is_not_ready_even_without_conditions() -> None:

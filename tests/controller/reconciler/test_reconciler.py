@@ -344,7 +344,7 @@ def test_an_undecodable_object_reports_the_error_until_it_is_corrected(world: Wo
     world.start(lambda app, context: None)
     eventually(lambda: world.controller.status().runs)
     assert world.status()["conditions"] == [condition, stalled]
-    assert not world.resize(2)["conditions"]
+    assert [each["reason"] for each in world.resize(2)["conditions"]] == ["ReconcileSucceeded"]
 
 
 def test_a_timeout_is_reported(world: World) -> None:
@@ -572,4 +572,4 @@ def test_a_success_does_not_remove_the_failure_of_another_reconciler(world: Worl
     world.manager.reconciler(App, succeed, name="second")
     assert world.get(APP, lambda app: app["status"]["size"] == 7).to_dict()["status"]["conditions"] == conditions
     world.resize(2)
-    world.get(APP, lambda app: not app["status"]["conditions"])
+    world.get(APP, lambda app: app["status"]["conditions"][0]["status"] == "True")

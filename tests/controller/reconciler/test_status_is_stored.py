@@ -196,7 +196,8 @@ def test_a_step_runs_once_although_the_write_of_its_result_fails(
     for _ in range(4):
         programs.settle(60)
     status = app.get()["status"]
-    assert (steps, status["phase"], status["theirs"], condition(app.get())) == (["Running"], "Done", 1, None)
+    assert (steps, status["phase"], status["theirs"]) == (["Running"], "Done", 1)
+    assert condition(app.get())["status"] == "True"
 
 
 def test_a_status_that_is_too_large_does_not_block_later_reconciles(app: App, programs: Programs) -> None:
