@@ -1,12 +1,14 @@
 """Runs a manager beside a test."""
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Self
 
 from leaderelection import Config
-from pysedna.controller import Manager
-from tests.support.waiting import TIMEOUT
+from pysedna.controller import Controller, Manager
+from pysedna.controller.driver import Driver
+from tests.support.waiting import TIMEOUT, eventually
 
 LONG_LEASE = Config(3600, 3000, 2)
 """For a test that needs a leader but is not about elections. A busy machine can miss the default renew deadline."""
@@ -60,3 +62,28 @@ class RunningManager:
 
 
 RunManager = Callable[[Manager], RunningManager]
+
+
+@contextmanager
+def stepping(manager: Manager, controller: Controller) -> Iterator[Callable[[], object]]:
+    """Run a controller's caches but not its workers. Yields a function that reconciles the only object once."""
+
+    def reconcile() -> object:
+        controller.enqueue(*controller.cache.informer.lister.keys())
+        key = controller.queue.get(TIMEOUT)
+        try:
+            return process(key)
+        finally:
+            controller.queue.done(key)
+
+    manager.informers.start()
+    (driver := Driver(controller)).wait_for_caches(TIMEOUT)
+    with driver.stepping() as process:
+        yield reconcile
+
+
+def deliver_events(controller: Controller) -> None:
+    """Wait until a controller's caches and handlers have seen all changes so far."""
+    for informer in (cache.informer for cache in controller.caches):
+        eventually(informer.confirm, "the cache is up to date")
+        eventually(lambda: not any(each.pending for each in informer.status().handlers))  # noqa: B023 - called at once

@@ -6,14 +6,14 @@ import logging
 import traceback
 import uuid
 from collections.abc import Callable
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from typing import Any
 
 import pytest
 
 from pysedna import Context, CustomResource, Manager, ObjectMeta, Result, Status, TemporaryError, TerminalError
-from pysedna.controller.driver import Driver
 from pysedna.testing import FakeClient, reconcile_once, running_manager
+from tests.support.managers import deliver_events, stepping
 from tests.support.waiting import eventually
 
 KEY, SECRET = "shop/photos", ("v1", "Secret")
@@ -75,18 +75,12 @@ def test_the_success_of_another_reconciler_does_not_overrule_the_function(client
             bucket["status"]["conditions"] = [ready]
 
     manager = Manager(client, name="test", http=None)
-    controllers = [
-        manager.reconciler(kind, wait, name="storage"),
-        manager.reconciler(Bucket, lambda bucket, context: None, name="billing"),
-    ]
-    with ExitStack() as stack:
-        steps = [(each, stack.enter_context(Driver(each).stepping())) for each in controllers]
-        for controller, process in steps * 2:
-            controller.cache.informer.step()
-            controller.enqueue(KEY)
-            key = controller.queue.get(0)
-            assert process(key) is None
-            controller.queue.done(key)
+    first = manager.reconciler(kind, wait, name="storage")
+    second = manager.reconciler(Bucket, lambda bucket, context: None, name="billing")
+    with manager.informers, stepping(manager, first) as one, stepping(manager, second) as other:
+        for reconcile in (one, other, one, other):
+            deliver_events(first)
+            assert reconcile() is None
             [ready] = client.resource(Bucket).get(KEY).status.conditions
             assert (ready.status, ready.reason) == ("False", "Creating")
 
