@@ -56,7 +56,8 @@ class WriteFailures:
 
     def escalate(self, failed: Collection[FailedWrite]) -> None:
         """Raise the error of the first write in `failed`, if there is one."""
-        if failed and (requests := [request for request, each in self._pending.items() if each.write in failed]):
+        wanted = set(map(id, failed))
+        if failed and (requests := [request for request, each in self._pending.items() if id(each.write) in wanted]):
             self._escalated += requests
             self._pending |= {request: self._pending[request]._replace(error=None) for request in requests}
             raise self._pending[requests[0]].write.error.with_traceback(None)

@@ -1,13 +1,13 @@
-"""Pure functions that decide whether an old child is the reason why the API server has rejected a new child.
+"""Pure code that decides whether an old child is the reason why the API server has rejected a new child.
 
 The API server has no error codes for an occupied node port or a full quota, and admission webhooks choose their own
-wording. So these functions have to read the error's message.
+wording. So this module has to read the error's message.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from informers import ApiError, Object
 from informers.objects import exact_quantity
@@ -19,20 +19,25 @@ _WORD = re.compile(r"[\w*]+(?:[-./:]+\w+)*")  # a number, an IP address, a host 
 _EXCLUSIVE = ("clusterIP", "clusterIPs", "healthCheckNodePort", "host", "hostnames", "loadBalancerIP", "nodePort")
 
 
-def is_obstacle(child: Object, error: Exception | None) -> bool:
-    """Return whether `child` may be the reason why another object of the same kind was rejected with `error`.
+class Obstacles:
+    """What the errors of the rejected children of one kind say about the old children of that kind."""
 
-    The result is True if a quota is used up. The result is also True if the error says that something is occupied, and
-    names either `child` or one of the child's node ports, addresses or hosts.
-    """
-    # The API server reports an occupied healthCheckNodePort with the status code 500. So we also read the message of an
-    # error that looks temporary.
-    if not isinstance(error, ApiError):
-        return False
-    if is_quota_used_up(error):
-        return True
-    names = {str(child.key), *_exclusive_values(child.to_dict().get("spec"))}
-    return is_occupied(error) and not names.isdisjoint(_WORD.findall(error.message))
+    def __init__(self, errors: Iterable[Exception | None]) -> None:
+        # The API server reports an occupied healthCheckNodePort with the status code 500. So we also read the message
+        # of an error that looks temporary.
+        answers = [error for error in errors if isinstance(error, ApiError)]
+        self._is_quota_used_up = any(map(is_quota_used_up, answers))
+        self._occupied = {word for error in answers if is_occupied(error) for word in _WORD.findall(error.message)}
+
+    def __contains__(self, child: Object) -> bool:
+        """Return whether `child` may be the reason for one of the errors.
+
+        The result is True if a quota is used up. The result is also True if an error says that something is occupied,
+        and names either `child` or one of the child's node ports, addresses or hosts.
+        """
+        if self._is_quota_used_up or not self._occupied:
+            return self._is_quota_used_up
+        return not self._occupied.isdisjoint([str(child.key), *_exclusive_values(child.to_dict().get("spec"))])
 
 
 def is_occupied(error: ApiError) -> bool:

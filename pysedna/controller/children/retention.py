@@ -10,7 +10,7 @@ from typing import NamedTuple
 from informers import Event, Object
 from pysedna.controller.children import stateful_sets, tracking
 from pysedna.controller.children.desired import Desired, addresses, references
-from pysedna.controller.children.obstacles import is_obstacle
+from pysedna.controller.children.obstacles import Obstacles
 from pysedna.controller.children.order import CRD, Wave, is_custom_group, wave_of, waves
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.result import Outcome
@@ -172,13 +172,16 @@ def deletable_now(
     missing = [each.id for each in unwritten if each.stored is None]
     kinds, keys = {child[:2] for child in missing}, {child.key for child in missing}
     used = {address for each in unwritten if each.stored is not None for address in references(each.stored.to_dict())}
+    obstacles = {
+        kind: Obstacles(each.error for each in unwritten if each.id[:2] == kind)
+        for kind in {each.id[:2] for each in unwritten}
+    }
 
     def can_go(child: Stored) -> bool:
         if _holds_data(child.id, child.owns) or takes_claims_along(child.obj):
             return not (only_obstacles or unwritten or keep_data)
         is_needed = child.id[:2] in kinds or child.id.key in keys or not used.isdisjoint(addresses(child.id))
-        errors = [each.error for each in unwritten if each.id[:2] == child.id[:2]]
-        return not (only_obstacles or is_needed) or any(is_obstacle(child.obj, error) for error in errors)
+        return not (only_obstacles or is_needed) or child.obj in obstacles.get(child.id[:2], ())
 
     return [*filter(can_go, obsolete)]
 
