@@ -212,7 +212,7 @@ def _omits_empty_status(cls: type[Any]) -> bool:
 def _to_builtins(value: Any) -> Any:
     if isinstance(value, Object):
         return value.to_dict()
-    encoded = _encode(value)
+    encoded = encode_model(value)
     data = msgspec.json.decode(encoded)  # `msgspec.to_builtins` would not turn tuples into lists
     if b"null" in encoded:
         _omit_none(value, data)
@@ -228,7 +228,8 @@ def _encode_foreign(value: Any) -> Any:
     return plain(value)
 
 
-_encode = msgspec.json.Encoder(enc_hook=_encode_foreign).encode
+encode_model = msgspec.json.Encoder(enc_hook=_encode_foreign).encode
+"""Encodes what `to_json` accepts, except an `Object`. The result has nulls, and may lack apiVersion and kind."""
 
 
 def _omit_none(value: Any, data: Any) -> None:

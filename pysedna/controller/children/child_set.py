@@ -4,22 +4,24 @@ from __future__ import annotations
 
 import enum
 import logging
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
 from itertools import chain
+from typing import NamedTuple
 
 from informers import InformersError, Json, KindNotFoundError, Object, to_json
-from informers.objects import from_object
+from informers.objects import encode_model, from_object
 from informers.support import expect
 from leaderelection import NotLeading
-from pysedna.controller.children import plan, retention, tracking
+from pysedna.controller.children import findings, plan, retention, tracking
 from pysedna.controller.children.cleanup import Cleanup
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.deleter import NOTHING_DELETED, Deleter
 from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
 from pysedna.controller.children.ending import Ending, is_orphaned
 from pysedna.controller.children.failures import WriteFailures
+from pysedna.controller.children.findings import Finding, Findings
 from pysedna.controller.children.handed_over import find_handed_over
 from pysedna.controller.children.inherited import without_inherited
 from pysedna.controller.children.kinds import SPECIAL_KINDS, rules_for
@@ -27,9 +29,8 @@ from pysedna.controller.children.kinds.rules import KindRules, Postponed
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, waves
 from pysedna.controller.children.owner import OwnerHandle
-from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.pruning import plan_pruning
-from pysedna.controller.children.readiness import readiness
+from pysedna.controller.children.readiness import Readiness, readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
 from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.children.retries import FailedWrite, Request
@@ -39,12 +40,24 @@ from pysedna.controller.errors import ControllerError, OwnershipConflict, Tempor
 from pysedna.controller.helpers.changes import merge_patch, with_changes
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.request_pool import Task
-
-Given = Sequence[tuple[Child, Json]]  # the children of a stage, each paired with its JSON form
+from pysedna.controller.loop.watches import Owns
 
 _EDITABLE = ("labels", "annotations", "finalizers")  # the metadata that the reconcile function may edit in a child
 _DISCOVERY_SECONDS = 0.5  # how long to wait for the server to serve a kind whose CRD is already established
 _RELEASE_SECONDS = 5.0  # time allowed for removing an owner reference, even if the reconcile has passed its deadline
+
+
+class _Given(NamedTuple):
+    """A child that was passed to `ChildSet.apply`, and that has to be compared with the stored child."""
+
+    child: Child
+    data: Json
+    fingerprint: Hashable
+
+
+class _Stage(NamedTuple):
+    outcomes: list[Outcome]  # of all children, in the order in which they were passed
+    to_compare: list[Desired]  # the children that are not known to be up to date
 
 
 class Progress(enum.Enum):
@@ -77,7 +90,11 @@ class ChildSet:
         self._blocker: ChildId | None = None  # an unready child that a later stage waits for
         self._check = True  # the argument of the last call of `apply`, which applies to pruning too
         self._engine, self._attempt = owner.engine, owner.attempt
-        self._declared: dict[ChildId, Desired] = {}
+        self._declared: dict[ChildId, Desired] = {}  # without the children that were known to be up to date
+        self._earlier, self._findings = memory.findings, Findings()
+        memory.findings = self._findings
+        self._fingerprints: dict[ChildId, Hashable] = {}
+        self._unwritten: dict[Address, ChildId] = {}  # the children that other children must not refer to yet
         # The children that we have returned to the reconcile function, by uid and resourceVersion.
         self._read: dict[tuple[str, str], Object] = {}
         self._definitions: dict[tuple[str, str], Desired] = {}  # the desired CRDs, by the group and kind they define
@@ -107,19 +124,17 @@ class ChildSet:
         """See `Context.children`. If the owner is being deleted, `ending` determines which children are orphaned."""
         self._attempt.reader.note_read(kind)
         cached = self._engine.kinds.stored(self.owner.latest, kind)
-        found = {child.id: child for child in (*cached, *find_handed_over(self._client, kind))}
+        found = {child.obj.key: child for child in (*cached, *find_handed_over(self._client, kind))}
         stored = [child for child in found.values() if not is_orphaned(ending, self.owner.latest, child)]
-        children = [child.obj for child in stored if tracking.relation(child.obj, self.owner.latest) in tracking.LISTED]
+        children = [child.obj for child in stored if self._finding(child.obj).is_listed]
         self._hand_out(children)
         self._listed.setdefault((kind[0].rpartition("/")[0], kind[1]), set()).update(child.uid for child in children)
         return sorted(children, key=lambda child: child.key)
 
     def paused(self) -> list[ChildId]:
         """Return the paused children, whether desired or not. Call this after the reconcile function has returned."""
-        paused = [child for child in self._stored_afterwards.values() if is_paused(child.obj)]
-        return sorted(
-            child.id for child in paused if tracking.relation(child.obj, self.owner.latest) in tracking.LISTED
-        )
+        found = (self._finding(child.obj) for child in self._stored_afterwards.values())
+        return sorted(child.id for child in found if child.is_paused and child.is_listed)
 
     def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool, check: bool) -> Children:
         """See `Context.apply_children`."""
@@ -131,7 +146,7 @@ class ChildSet:
                 "stages, or add prune=False to all calls but the last"
             )
         self._progress = Progress.FAILED if prune else Progress.INTERRUPTED  # stays if the next line raises
-        outcomes = self._apply_all(self._serialize(stages))
+        outcomes = self._apply_all(self._declare(stages))
         if before is Progress.OPEN:
             self._progress = Progress.DECLARED if prune else Progress.OPEN
         if self._progress is Progress.DECLARED and not any(out.error or out.waiting for out in self.outcomes.values()):
@@ -255,6 +270,9 @@ class ChildSet:
         present = {each.id for each in self._engine.kinds.stored(self.owner.latest) if not each.obj.deletion_timestamp}
         return [failed[child] for child in sorted(failed.keys() & present - self.outcomes.keys())]
 
+    def _finding(self, child: Object) -> Finding:
+        return self._findings.of(child, self.owner.latest, self._earlier)
+
     def _hand_out(self, children: Sequence[Object]) -> None:
         for child in children:
             # The reconcile function may edit this child and pass it to `apply_children`. Keep the original, so that we
@@ -264,35 +282,61 @@ class ChildSet:
 
     # Validating
 
-    def _serialize(self, stages: Sequence[Iterable[Child]]) -> list[Given]:
-        expect(stages, "children", "a list or a generator of objects", stages)
-        return [[(child, self._to_json(child)) for child in stage] for stage in stages]
-
-    def _declare(self, given: Sequence[Given]) -> list[list[Desired]]:
+    def _declare(self, stages: Sequence[Iterable[Child]]) -> list[_Stage]:
         """Validate all children before any is written, and register them as desired."""
-        for child, data in chain(*given):
-            if data["kind"] == CRD[1] and (kind := defined_kind(data)):
-                self._definitions[kind] = self._desired(child, data)
-        stages = [[self._desired(child, data) for child, data in stage] for stage in given]
-        stages = retention.keep_namespaces(stages, partial(self._engine.kinds.stored, self.owner.latest))
-        for each in chain(*stages):
-            if each.id in self.outcomes:
-                raise ValueError(f"{each.id} is listed twice: give each child of a kind its own metadata.name")
-            self.outcomes[each.id], self._declared[each.id] = Outcome(each.id, each.owns), each
-        return stages
+        expect(stages, "children", "a list or a generator of objects", stages)
+        of_owner = findings.owner_inputs(self.owner.latest)
+        received = [[self._receive(child, of_owner) for child in stage] for stage in stages]
+        given = [[each for each in stage if isinstance(each, _Given)] for stage in received]
+        for each in chain(*given):
+            if each.data["kind"] == CRD[1] and (kind := defined_kind(each.data)):
+                self._definitions[kind] = self._desired(each.child, each.data)
+        to_compare = [[self._desired(each.child, each.data) for each in stage] for stage in given]
+        to_compare = retention.keep_namespaces(to_compare, partial(self._engine.kinds.stored, self.owner.latest))
+        in_order = chain(*to_compare)
 
-    def _to_json(self, child: Child) -> Json:
+        def register(each: _Given | Outcome) -> Outcome:
+            if isinstance(each, _Given):
+                child = next(in_order)
+                self._declared[child.id], self._fingerprints[child.id] = child, each.fingerprint
+                each = Outcome(child.id, child.owns)
+            if self.outcomes.setdefault(each.id, each) is not each:
+                raise ValueError(f"{each.id} is listed twice: give each child of a kind its own metadata.name")
+            return each
+
+        return [_Stage([*map(register, stage)], new) for stage, new in zip(received, to_compare, strict=True)]
+
+    def _receive(self, child: Child, of_owner: bytes) -> _Given | Outcome:
+        """Return the outcome of a child that is known to be up to date. Convert any other child to JSON."""
+        if not isinstance(child, Object):
+            is_passed_back, encoded = False, encode_model(child)
+        else:
+            is_passed_back = self._read.get(version := (child.uid, child.resource_version)) is child
+            encoded = encode_model(version) if is_passed_back else child.to_json()
+        fingerprint = findings.fingerprint(child, encoded, of_owner)
+        if (found := self._earlier.by_manifest.get(fingerprint)) is not None:
+            stored, rules = found.obj, self._rules_of(found.id)
+            owned = self._engine.kinds[stored.api_version, stored.kind]
+            if owned.cached(stored.key) is stored and rules.other_inputs(found.id) == found.other_inputs:
+                self._findings.by_manifest[fingerprint] = found
+                if rules.confidential_field and not is_passed_back:
+                    self._attempt.seen_secrets.add((stored.api_version, stored.kind), encoded)
+                return Outcome(found.id, owned.owns, stored, judged=_judged(found, owned.owns))
         data = to_json(child)
         expect(data.get("apiVersion") and data.get("kind"), "children", "objects with apiVersion and kind", data)
         self._attempt.seen_secrets.add((data["apiVersion"], data["kind"]), data)
-        return data
+        return _Given(child, data, fingerprint)
+
+    def _rules_of(self, child: tuple[str, str] | ChildId) -> KindRules:
+        if (rules := self._rules.get(group_kind := child[:2])) is None:
+            rules = self._rules[group_kind] = rules_for(*group_kind)(self._client)
+        return rules
 
     def _desired(self, child: Child, data: Json) -> Desired:
         kind = data["apiVersion"], data["kind"]
         owned = self._engine.kinds[kind]
         namespaced, scalable = self._traits(kind, data)
-        if (rules := self._rules.get(group_kind := (kind[0].rpartition("/")[0], kind[1]))) is None:
-            rules = self._rules[group_kind] = rules_for(*group_kind)(self._client)
+        rules = self._rules_of((kind[0].rpartition("/")[0], kind[1]))
         result = desired(
             data,
             self.owner.latest,
@@ -305,7 +349,8 @@ class ChildSet:
         if not owned.cache.covers(result.id.key):
             raise ValueError(f"the namespace of {result.id} is not watched: add it to Owns(..., namespaces=)")
         if (read := self._origin(result, data.get("metadata") or {})) is not None:
-            if (edit := _edit(self.owner.latest, read, child, data)).keys() - {"metadata"} and not owned.owns.update:
+            edit = {} if child is read else _edit(self.owner.latest, read, child, data)  # an Object is immutable
+            if edit.keys() - {"metadata"} and not owned.owns.update:
                 raise ValueError(f"{result.id} was edited, but its kind has update=False: write it with context.client")
             return replace(result, read=read, edit=edit)
         labels = result.manifest["metadata"].get("labels", {}) | {tracking.CONTROLLER: self._engine.name}
@@ -342,18 +387,18 @@ class ChildSet:
 
     # Writing
 
-    def _apply_all(self, given: Sequence[Given]) -> list[Outcome]:
-        stages, blocked = self._declare(given), ""
+    def _apply_all(self, stages: Sequence[_Stage]) -> list[Outcome]:
+        blocked = ""
         for stage in stages:
             if blocked:
                 self._postpone(stage, blocked)
                 continue
-            self._apply_stage(stage)
+            self._apply_stage(stage.to_compare)
             if self._attempt.dry_run:
                 continue  # nothing is stored, so nothing would ever become ready
-            if stage is not stages[-1] and (unready := first_unready([self.outcomes[child.id] for child in stage])):
+            if stage is not stages[-1] and (unready := first_unready(stage.outcomes)):
                 self._blocker, blocked = unready[0], f"its stage waits for {unready[0]}"
-        return [self.outcomes[child.id] for child in chain(*stages)]
+        return [outcome for stage in stages for outcome in stage.outcomes]
 
     def _apply_stage(self, stage: Sequence[Desired]) -> None:
         for child in stage:
@@ -362,28 +407,45 @@ class ChildSet:
         for kind, rules in self._rules.items():
             rules.before_stage([(child, obj) for child, obj in existing if child.id[:2] == kind])
         for wave in waves(stage, lambda child: child.id):
-            failed = [each.id for each in self.outcomes.values() if each.error or (each.waiting and not each.stored)]
-            unwritten = {address: child for child in failed for address in addresses(child)}
-            if not (due := [child for child in wave if self._is_due(child, unwritten)]):
-                continue
+            due = [child for child in wave if self._is_due(child)]
             writes: dict[Request, Task] = {self._request(each): partial(self._converge, each) for each in due}
-            for (_, child_id), failed_write in self.failures.send(writes).items():
+            for (_, child_id), failed_write in self.failures.send(writes).items() if writes else ():
                 self.outcomes[child_id].error = failed_write.error
                 self._failed_writes.append(failed_write)
+            self._note_unwritten(self.outcomes[child.id] for child in wave)
         for child in stage:
+            if self._fingerprints[child.id] in self._findings.by_manifest:
+                continue  # `_remember` has found the child up to date
             outcome = self.outcomes[child.id]
             if outcome.stored is not None and plan.is_held_back(self.owner.latest, child, outcome.stored):
                 outcome.waiting = "it is paused, so its manifest has not been applied"
             if outcome.error is not None or outcome.waiting:
                 outcome.stored = self._if_listed(outcome.stored)
+                self._note_unwritten([outcome])
             elif outcome.stored is None:
                 outcome.stored = self._rules[child.id[:2]].stand_in(child)
             elif outcome.stored.deletion_timestamp is not None:
                 self._client.expect_deletion(outcome.stored)
 
-    def _postpone(self, stage: Sequence[Desired], reason: str) -> None:
-        for child in stage:
-            self.outcomes[child.id] = Outcome(child.id, child.owns, self._if_listed(self._cached(child)), reason)
+    def _postpone(self, stage: _Stage, reason: str) -> None:
+        for child in stage.to_compare:
+            self.outcomes[child.id].stored = self._if_listed(self._cached(child))
+        for outcome in stage.outcomes:
+            outcome.waiting = reason
+        self._note_unwritten(stage.outcomes)
+
+    def _note_unwritten(self, outcomes: Iterable[Outcome]) -> None:
+        failed = [each.id for each in outcomes if each.error or (each.waiting and not each.stored)]
+        self._unwritten |= {address: child for child in failed for address in addresses(child)}
+
+    def _remember(self, child: Desired, stored: Object) -> None:
+        """Note that `stored` needs no write, so that the next reconcile can skip the comparison."""
+        found, outcome = self._finding(stored), self.outcomes[child.id]
+        outcome.judged = _judged(found, child.owns)
+        # A Namespace or a CRD is needed to handle other children. A paused or terminating child needs further steps.
+        if not (wave_of(child.id) is Wave.DEFINITIONS or found.is_paused or stored.deletion_timestamp):
+            found.other_inputs = self._rules[child.id[:2]].other_inputs(child.id)
+            self._findings.by_manifest[self._fingerprints[child.id]] = found
 
     def _if_listed(self, stored: Object | None) -> Object | None:
         return (
@@ -402,7 +464,7 @@ class ChildSet:
             return get_live(self._client.resource(child.kind), child.id.key)
         return child.read if stored is None else stored
 
-    def _is_due(self, child: Desired, unwritten: Mapping[Address, ChildId]) -> bool:
+    def _is_due(self, child: Desired) -> bool:
         """Return whether `child` needs a write and can be written now. If it has to wait, its outcome says why."""
         outcome = self.outcomes[child.id]
         stored, owner, rules = outcome.stored, self.owner.latest, self._rules[child.id[:2]]
@@ -414,13 +476,14 @@ class ChildSet:
             )
         except OwnershipConflict:
             return True  # the cache may be stale, so let `_converge` check with the server
-        if is_current and not lacks_finalizer:
+        if stored is not None and is_current and not lacks_finalizer:
             self._client.memory.fights.rest(child.id)
+            self._remember(child, stored)
             return False
         # If `child` refers to another child that we could not write, postpone the write of `child`. For example, if a
         # Secret has turned out to belong to another owner, our pod must not mount that Secret.
-        if unwritten and (needed := [address for address in references(child.manifest) if address in unwritten]):
-            outcome.waiting = f"it depends on {unwritten[min(needed)]}"
+        if self._unwritten and (needed := references(child.manifest) & self._unwritten.keys()):
+            outcome.waiting = f"it depends on {self._unwritten[min(needed)]}"
         definition = None if self._attempt.dry_run else self._definitions.get(child.id[:2])
         if definition and not ((crd := self.outcomes[definition.id].stored) and readiness(crd).ready):
             outcome.waiting = f"it waits for {definition.id}"
@@ -456,6 +519,11 @@ class ChildSet:
             self.owner.delays.append(_DISCOVERY_SECONDS)
             self._unserved.append(child.id)
             outcome.waiting = "its kind is not served yet"
+
+
+def _judged(found: Finding, owns: Owns) -> tuple[Object, Readiness] | None:
+    """Return `Outcome.judged`. The user's function `Owns.ready` may read more than the child, so it is asked again."""
+    return (found.obj, found.readiness) if owns.ready is None else None
 
 
 def _edit(owner: Owner, read: Object, child: Child, data: Json) -> Json:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Container
 
 from pysedna.controller.children.fights import Fights
+from pysedna.controller.children.findings import Findings
 from pysedna.controller.children.retries import Retries
 from pysedna.controller.children.tracking import ChildId
 from workqueue import Clock
@@ -22,6 +23,8 @@ class Memory:
         self.uid = uid
         self.fights = Fights(clock)
         self.retries = Retries(clock)
+        self.findings = Findings()
+        """What the last reconcile has found out about the children. The only purpose is to save time."""
         self.followed_up: dict[ChildId, str] = {}
         """For each child, a fingerprint of its state when `KindRules.follow_up` last finished.
 

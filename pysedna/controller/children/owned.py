@@ -25,6 +25,7 @@ from pysedna.controller.loop.predicates import all_of, any_of
 from pysedna.controller.loop.watches import Owns, Watch
 
 _NAMESPACE = ("v1", "Namespace")
+_INDEX = "pysedna.io/by-owner"
 _LEFT_BEHIND = "left behind"  # a value in the index by owner, which can be neither a key nor a uid
 
 
@@ -81,7 +82,6 @@ class OwnedKinds:
     ) -> None:
         self._siblings = siblings
         self._reconciler, self._owners, self._adopt = reconciler, owners, adopt
-        self._index = f"children-of-{reconciler}"
         self._enqueue = enqueue
         self._own_versions = {kind_of(child.kind): OwnVersions(self._enqueue_owners) for child in owns}
         self.watches = [*map(self._watch, owns)]
@@ -90,7 +90,8 @@ class OwnedKinds:
             for child, watch in zip(owns, self.watches, strict=True)
         }
         for owned in self._kinds.values():
-            owned.cache.informer.add_index(self._index, _index_values)
+            if _INDEX not in owned.cache.informer.lister.index_names():  # reconcilers may share a cache
+                owned.cache.informer.add_index(_INDEX, _index_values)
 
     def __iter__(self) -> Iterator[GroupVersionKind]:
         return (owned.cache.kind for owned in self._kinds.values())
@@ -134,13 +135,13 @@ class OwnedKinds:
         found: dict[str, Stored] = {}  # a kind may be cached in two API versions
         for owned in kinds:
             by_index = (owned.cache.informer.lister if needs_all else owned.cache).by_index
-            for child in (*by_index(self._index, owner.obj.uid), *by_index(self._index, str(owner.obj.key))):
+            for child in (*by_index(_INDEX, owner.obj.uid), *by_index(_INDEX, str(owner.obj.key))):
                 found.setdefault(child.uid, Stored(child, owned.owns))
         return found
 
     def left_behind(self) -> dict[str, list[ObjectKey]]:
         """Return, by kind, the former owner of each child that has the label `tracking.LEFT_BEHIND`. Thread-safe."""
-        found = {kind[1]: owned.cache.by_index(self._index, _LEFT_BEHIND) for kind, owned in self._kinds.items()}
+        found = {kind[1]: owned.cache.by_index(_INDEX, _LEFT_BEHIND) for kind, owned in self._kinds.items()}
         return {
             kind: [
                 tracking.owner_key(child) or child.key

@@ -31,6 +31,7 @@ class Outcome:
     :param waiting: why the child has not been written yet
     :param error: why the child could not be written
     :param is_slowed: whether the child is waiting because its writes are throttled, see `fights`
+    :param judged: a version of the child whose readiness is known already, with that readiness
     """
 
     id: ChildId
@@ -39,6 +40,7 @@ class Outcome:
     waiting: str = ""
     error: Exception | None = None
     is_slowed: bool = False
+    judged: tuple[Object, Readiness] | None = None
 
     def readiness(self) -> Readiness:
         """Return the readiness of this child, which decides whether the next stage can be applied."""
@@ -46,10 +48,15 @@ class Outcome:
             return Readiness("InProgress", self.waiting or "it could not be written")
         if self.stored is None:
             return Readiness("InProgress", "it does not exist")
-        if self.owns.ready is None or self.stored.deletion_timestamp is not None:
-            return readiness(self.stored)
+        if self.judged is None or self.judged[0] is not self.stored:
+            self.judged = self.stored, self._judge(self.stored)
+        return self.judged[1]
+
+    def _judge(self, stored: Object) -> Readiness:
+        if self.owns.ready is None or stored.deletion_timestamp is not None:
+            return readiness(stored)
         kind = self.owns.kind
-        verdict = self.owns.ready(from_object(self.stored, kind) if isinstance(kind, type) else self.stored)
+        verdict = self.owns.ready(from_object(stored, kind) if isinstance(kind, type) else stored)
         expect(isinstance(verdict, bool | Readiness), "the result of Owns(ready=)", "a bool or a Readiness", verdict)
         return verdict if isinstance(verdict, Readiness) else Readiness("Ready" if verdict else "InProgress")
 

@@ -25,7 +25,7 @@ from pysedna.controller.children.kinds.rules import KindRules
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.result import Outcome
-from pysedna.controller.children.tracking import Relation
+from pysedna.controller.children.tracking import ChildId, Relation
 from pysedna.controller.loop.watches import Owns
 
 _TTL = "ttlSecondsAfterFinished"
@@ -54,6 +54,10 @@ class JobRules(KindRules):
         """Move a Job's ttlSecondsAfterFinished into an annotation, so that the TTL has no effect until we set it."""
         if isinstance(spec := manifest.get("spec"), dict) and _TTL in spec:
             manifest["metadata"].setdefault("annotations", {})[_WITHHELD] = str(spec.pop(_TTL))
+
+    def other_inputs(self, child: ChildId) -> object:
+        """Return the Job's entry in the owner's annotation of completed Jobs."""
+        return self._record().get(str(child.key))
 
     def before_stage(self, stored: Sequence[tuple[Desired, Object]]) -> None:
         """Add the Jobs that have completed to the owner's annotation, all in one write."""

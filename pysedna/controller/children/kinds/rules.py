@@ -12,6 +12,7 @@ from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.replacement import Replacement, replacement
 from pysedna.controller.children.result import Outcome
+from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.loop.watches import Owns
 
 
@@ -67,6 +68,14 @@ class KindRules:
     @staticmethod
     def normalize(manifest: Json) -> None:
         """Change a manifest in place, before its digest is computed. Raise ValueError if the manifest is invalid."""
+
+    def other_inputs(self, child: ChildId) -> object:
+        """Return what these rules read for a child, apart from its manifest and the stored child.
+
+        If none of the three has changed since a reconcile found the child up to date, the other methods for one child
+        are not called, see `findings`.
+        """
+        return None
 
     def before_stage(self, stored: Sequence[tuple[Desired, Object]]) -> None:
         """Inspect the existing children of this kind in a stage, before any child of the stage is written."""

@@ -95,6 +95,10 @@ class StatefulSetRules(KindRules):
         pods.check_numbers(manifest.get("spec", {}))
         claims.normalize_sizes(manifest)
 
+    def other_inputs(self, child: ChildId) -> object:
+        """Return a value that equals no other, because these rules also read the StatefulSet's pods and claims."""
+        return object()
+
     def before_update(self, child: Desired, stored: Object) -> Desired:
         """Reject a manifest with an invalid volume size."""
         claims.check_sizes(child)

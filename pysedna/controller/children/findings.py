@@ -1,0 +1,75 @@
+"""`Findings`: what the previous reconcile of an owner has found out about its children. This module does no I/O.
+
+Most reconciles of an owner with many children are caused by a change to one child. To decode all other children again,
+and to compare them with their manifests, would only repeat the previous reconcile.
+
+A finding cannot hide a change. It belongs to one `Object` instance, which is immutable, and the cache has another
+instance after any event or list. A manifest is recognized by a hash of all its bytes.
+
+Only the findings that a reconcile has used are passed on to the next reconcile. So an owner never has more findings
+than children, and the objects that the findings refer to are normally shared with the cache.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Hashable
+from dataclasses import dataclass
+
+import msgspec
+
+from informers import Object
+from pysedna.controller.children import tracking
+from pysedna.controller.children.pause import is_paused
+from pysedna.controller.children.readiness import Readiness, readiness
+from pysedna.controller.children.tracking import ChildId, Owner
+
+
+@dataclass(slots=True)
+class Finding:
+    """The facts about one version of a stored child that every reconcile needs."""
+
+    obj: Object
+    id: ChildId
+    is_listed: bool
+    """Whether the child belongs to the owner, see `tracking.LISTED`."""
+    is_paused: bool
+    readiness: Readiness
+    other_inputs: object = None
+    """The result of `KindRules.other_inputs` at the time when the child was found to be up to date."""
+
+
+class Findings:
+    """The findings of one reconcile."""
+
+    __slots__ = ("by_manifest", "by_uid")
+
+    def __init__(self) -> None:
+        self.by_uid: dict[str, Finding] = {}
+        self.by_manifest: dict[Hashable, Finding] = {}
+        """The children that needed no write, by the `fingerprint` of their manifests."""
+
+    def of(self, child: Object, owner: Owner, earlier: Findings) -> Finding:
+        """Return the finding about `child`. The child is decoded only if neither we nor `earlier` have seen it."""
+        found = self.by_uid.get(child.uid) or earlier.by_uid.get(child.uid)
+        if found is None or found.obj is not child:
+            is_listed = tracking.relation(child, owner) in tracking.LISTED
+            found = Finding(child, ChildId.of(child), is_listed, is_paused(child), readiness(child))
+        self.by_uid[child.uid] = found
+        return found
+
+
+def owner_inputs(owner: Owner) -> bytes:
+    """Return a hash of the parts of `owner` that can change, and that `plan.next_write` reads for every child."""
+    metadata = tracking.without_tracking({"labels": dict(owner.obj.labels), "annotations": dict(owner.obj.annotations)})
+    return hashlib.sha256(msgspec.json.encode([metadata, owner.obj.finalizers, owner.is_deleted])).digest()
+
+
+def fingerprint(child: object, encoded: bytes, of_owner: bytes) -> Hashable:
+    """Return a value that is equal for two children only if they ask for the same writes.
+
+    :param child: an item that was passed to `Context.apply_children`. Its class may define its kind
+    :param encoded: the JSON of `child`, or the identity of a stored child that was passed back
+    :param of_owner: the result of `owner_inputs`
+    """
+    return type(child), hashlib.sha256(of_owner + encoded).digest()
