@@ -128,5 +128,5 @@ class Driver:
         with ExitStack() as stack:
             stack.enter_context(processor.runtime.opened())
             for watch, informer in controller.sources:
-                stack.callback(controller.register(watch, informer).remove)
+                stack.callback(controller.register([watch], informer).remove)
             yield partial(processor.process, stop=threading.Event())

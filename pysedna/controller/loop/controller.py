@@ -13,6 +13,7 @@ import logging
 import threading
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import partial, reduce
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from informers import (
@@ -35,10 +36,11 @@ from pysedna.controller.loop.attempt import Gate
 from pysedna.controller.loop.backlog import Backlog
 from pysedna.controller.loop.caches import Cache
 from pysedna.controller.loop.metrics import ControllerMetrics
+from pysedna.controller.loop.other_watches import OtherWatches
 from pysedna.controller.loop.processor import ControllerStatus, Handler, Processor
 from pysedna.controller.loop.request_pool import RunAll, one_by_one
 from pysedna.controller.loop.runtime import Runtime
-from pysedna.controller.loop.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key
+from pysedna.controller.loop.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key, without_initial
 from workqueue import Clock, ShutDown, WorkQueue
 from workqueue.clock import validate_delay, validate_seconds, validate_time_limit
 
@@ -50,6 +52,7 @@ _log.addFilter(redact_record)
 
 
 KeyFilter = Callable[[ObjectKey], bool]
+Source = tuple[Watch, SharedInformer]
 
 
 @runtime_checkable
@@ -81,6 +84,8 @@ class Controller:
     :param selected_only: reconcile only objects that are in the cache of the reconciled kind. If that cache has
         selectors, a watch of another kind may produce the key of an object that the selectors exclude. A reconcile
         would not find that object in the cache, and would wrongly conclude that the object was deleted
+    :param needs_objects: whether the reconcile of a key without an object has nothing to do. The other watches are then
+        turned off while the cache of the reconciled kind is empty, see `OtherWatches`
     :param run_all: sends a reconcile's independent requests, possibly concurrently
     :param needs_leadership: whether the manager runs the controller only on the leader. Also available as an attribute
     :param is_ours: returns whether a key belongs to this replica. Other keys are dropped
@@ -91,7 +96,7 @@ class Controller:
         self,
         name: str,
         reconciler: Handler,
-        sources: Sequence[tuple[Watch, SharedInformer]],
+        sources: Sequence[Source],
         *,
         client: Client,
         queue: WorkQueue[ObjectKey],
@@ -106,6 +111,7 @@ class Controller:
         event_delay: Callable[[ObjectKey, Event], float] | None = None,
         resync: float = 0.0,
         selected_only: bool = False,
+        needs_objects: bool = False,
         run_all: RunAll = one_by_one,
         needs_leadership: bool = True,
         is_ours: KeyFilter = lambda key: True,
@@ -142,6 +148,7 @@ class Controller:
         self._resync = self.processor.resync
         self._workers, self._is_ours, self._event_delay = workers, is_ours, event_delay
         self._selected_only = selected_only and bool(self.cache.options.labels or self.cache.options.fields)
+        self._needs_objects, self._now = needs_objects, clock.now
         self._lock = threading.Lock()
         self._running: set[ObjectKey] = set()
         self._gained: set[int] = set()  # the buckets (shards) newly assigned to us, whose keys are not queued yet
@@ -188,8 +195,21 @@ class Controller:
 
         :param stop: passed on to each reconcile as `Context.stop`
         """
+        # The workers start once the watches in `first` have delivered an event for each cached object. `first` has the
+        # watch of the reconciled kind, and every watch with observers. Observers are event callbacks that may save
+        # information which the reconciles need.
+        (own, informer), *rest = self.sources
+        others = [source for source in rest if not source[0].observers]
+        other_watches = OtherWatches(self._needs_other_watches, partial(self._register_changes, others), self._now)
+        own = replace(own, observers=[lambda event: other_watches.wake(), *own.observers])
+        first = [(own, informer), *(source for source in rest if source[0].observers)]
         registrations: list[Registration] = []
+        loading: list[Registration] = []
         workers: list[threading.Thread] = []
+
+        def has_loaded() -> bool:
+            return all(registration.has_synced() for registration in loading)
+
         try:
             if not poll_until(self.is_ready, stop):
                 return
@@ -198,18 +218,14 @@ class Controller:
             # registered below queue all keys of this replica, so the new keys need no separate handling.
             self._take_gained()
             backlog = Backlog(self.queue)
-            # The workers start once the watches in `first` have delivered an event for each cached object. `first` has
-            # the watch of the reconciled kind, and every watch with observers. Observers are event callbacks that may
-            # save information which the reconciles need.
-            first = [self.sources[0], *(source for source in self.sources[1:] if source[0].observers)]
-            others = [source for source in self.sources[1:] if not source[0].observers]
-            # Each watch delivers its events on its own thread. The watch of the reconciled kind finds the most urgent
-            # keys. Register the other watches later, so that they do not compete with it for the CPU.
-            if not poll_until(self._register_all(first, backlog, registrations), stop):
+            # The watches of each informer deliver their events on a separate thread. The watch of the reconciled kind
+            # finds the most urgent keys. Register the other watches later, so that they do not compete for the CPU.
+            registrations += self._register_all(first, backlog, loading)
+            if not poll_until(has_loaded, stop):
                 return
-            have_synced = self._register_all(others, backlog, registrations)
+            other_watches.start(partial(self._register_all, others, backlog, loading))
             workers = [self._worker(number, stop) for number in range(self._workers)]
-            if not poll_until(have_synced, stop):
+            if not poll_until(has_loaded, stop):
                 return
             backlog.release()
             while not stop.wait(0.25):
@@ -217,6 +233,7 @@ class Controller:
                     stop.set()  # the failure will stop the manager anyway, and running reconciles must end before that
                     raise self._fatal
                 self.tick()
+                other_watches.tick()
                 if self._gained and self.is_ready():
                     self._queue_buckets(self._take_gained(), stop)
         except InformerStopped:
@@ -227,38 +244,49 @@ class Controller:
         finally:
             for registration in registrations:
                 registration.remove()
+            other_watches.stop()
             self.queue.shut_down()
             for worker in workers:
                 worker.join()
 
-    def _register_all(
-        self, sources: Sequence[tuple[Watch, SharedInformer]], backlog: Backlog, registrations: list[Registration]
-    ) -> Callable[[], bool]:
-        """Register `sources`, and return a function that tells whether their initial events have been delivered.
+    def _needs_other_watches(self) -> bool:
+        informer = self.cache.informer
+        return not (self._needs_objects and informer.has_synced()) or len(informer.lister) > 0
 
-        The returned function does not wait for a source whose informer had not synced at the time of registration.
-        """
-        initial = []
-        for watch, informer in sources:
+    def _register_all(
+        self, sources: Sequence[Source], backlog: Backlog, loading: list[Registration]
+    ) -> list[Registration]:
+        """Register `sources`. Append to `loading` the registrations whose initial events `backlog` has to wait for."""
+        registrations = []
+        for informer, watches in _by_informer(sources).items():
             # An informer that has not synced yet may take arbitrarily long to deliver the events for its existing
             # objects. Do not let it delay the first reconciles.
             has_synced = informer.has_synced()
-            registrations.append(self.register(watch, informer, backlog if has_synced else None))
+            registrations.append(self.register(watches, informer, backlog if has_synced else None))
             if has_synced:
-                initial.append(registrations[-1])
-        return lambda: all(registration.has_synced() for registration in initial)
+                loading.append(registrations[-1])
+        return registrations
 
-    def register(self, watch: Watch, informer: SharedInformer, backlog: Backlog | None = None) -> Registration:
-        """Begin to queue keys for the events of one of the controller's watches. Called by `run`.
+    def _register_changes(self, sources: Sequence[Source]) -> list[Registration]:
+        """Register `sources`, and ignore the objects that are in the caches that have synced."""
+        return [
+            self.register([*map(without_initial, watches)] if informer.has_synced() else watches, informer)
+            for informer, watches in _by_informer(sources).items()
+        ]
+
+    def register(
+        self, watches: Sequence[Watch], informer: SharedInformer, backlog: Backlog | None = None
+    ) -> Registration:
+        """Begin to queue keys for the events of some of the controller's watches. Called by `run`.
 
         This method is private to the library.
 
-        :param watch: maps the events to keys
+        :param watches: map the events to keys. They share one thread
         :param informer: delivers the events
         :param backlog: if given, it holds back the low-priority keys of initial events while the controller starts
         """
-        handler = self._handler(watch, self._is_ours, backlog)
-        return informer.add_event_handler(on_event=handler, on_gap=self._requeue_all)
+        handlers = [self._handler(watch, self._is_ours, backlog) for watch in watches]
+        return informer.add_event_handler(on_event=reduce(_both, handlers), on_gap=self._requeue_all)
 
     def tick(self) -> None:
         """Queue the keys whose resync is due, and log the reconciles that hang. Called periodically by `run`.
@@ -278,6 +306,7 @@ class Controller:
         self._missing = missing
         self._resync_keys(self._resync.take_due(), "its resync is due")
         self.processor.own_writes.prune()
+        self.processor.pace.prune()
         self.processor.report_hanging()
 
     def take_over(self, buckets: frozenset[int]) -> None:
@@ -358,7 +387,8 @@ class Controller:
                 return
             if _log.isEnabledFor(logging.DEBUG):
                 _log.debug("%s %s: queued because %s", self.name, key, describe(watch, event))
-            if self._event_delay is not None and (delay := self._event_delay(key, event)) > 0:
+            delay = 0.0 if self._event_delay is None else self._event_delay(key, event)
+            if (delay := max(delay, self.processor.pace.delay(key, event) if mapped else 0.0)) > 0:
                 self.queue.add_after(key, delay, priority=priority)
             elif backlog is not None and event.reason is Reason.INITIAL:
                 backlog.add(key, priority)
@@ -402,6 +432,25 @@ class Controller:
                 with self._lock:
                     self._running.remove(key)
                 self.queue.done(key)
+
+
+def _by_informer(sources: Sequence[Source]) -> dict[SharedInformer, list[Watch]]:
+    grouped: dict[SharedInformer, list[Watch]] = {}
+    for watch, informer in sources:
+        grouped.setdefault(informer, []).append(watch)
+    return grouped
+
+
+def _both(first: Callable[[Event], None], second: Callable[[Event], None]) -> Callable[[Event], None]:
+    """Return an event handler that calls two handlers. An exception in the first does not hide the event."""
+
+    def on_event(event: Event) -> None:
+        try:
+            first(event)
+        finally:
+            second(event)
+
+    return on_event
 
 
 def poll_until(condition: Callable[[], bool], stop: threading.Event) -> bool:

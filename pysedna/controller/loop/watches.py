@@ -166,8 +166,12 @@ def to_all_keys(watch: Watch, keys: Callable[[], Iterable[ObjectKey]]) -> Watch:
     each of them would queue all keys. No reconcile is missed: the controller queues all keys when it starts, and
     whenever one of its caches finishes syncing after the start.
     """
-    predicates = [lambda event: event.reason is not Reason.INITIAL, *watch.predicates]
-    return replace(watch, map=lambda obj: keys(), predicates=predicates)
+    return replace(without_initial(watch), map=lambda obj: keys())
+
+
+def without_initial(watch: Watch) -> Watch:
+    """Return `watch` without the add events for the objects that existed when the watch began."""
+    return replace(watch, predicates=[lambda event: event.reason is not Reason.INITIAL, *watch.predicates])
 
 
 def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event, int], None]) -> Callable[[Event], None]:

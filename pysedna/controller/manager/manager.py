@@ -470,6 +470,7 @@ class Manager(Declarations):
             recorder=self.recorder(name),
             resync=self._resync,
             selected_only=isinstance(handler, KeyReconciler),
+            needs_objects=isinstance(handler, ObjectReconciler),
             run_all=self._lifecycle.requests.run_all,
             **keywords,
         )
