@@ -108,9 +108,15 @@ class Claims(EdgeSink):
             raise InsecureConnection(
                 f"the credentials of {', '.join(secrets)} are sent only to authenticated nodes over TLS"
             )
+        needed: dict[str, set[Key]] = {}  # what the owner needs on each node, besides itself
+        for node, key in fresh:
+            if key != owner:
+                needed.setdefault(node, set()).add(key)
         with self._lock:
-            places = self._claimed.pop(owner, set()) | fresh.keys()
-            touched = {place[0] for place in sorted(places) if self._update(place, owner, fresh)}
+            places = sorted(self._claimed.pop(owner, set()) | fresh.keys())
+            touched = {
+                each[0] for each in places if self._update(each, owner, fresh.get(each), needed.get(each[0], ()))
+            }
             if fresh:
                 self._claimed[owner] = set(fresh)
             touched |= self._note(owner)
@@ -277,19 +283,21 @@ class Claims(EdgeSink):
                         found.setdefault(owner, set()).add(node)
         return found
 
-    def _update(self, place: tuple[str, Key], owner: Key, fresh: Mapping[tuple[str, Key], EdgeObject]) -> bool:
+    def _update(self, place: tuple[str, Key], owner: Key, obj: EdgeObject | None, needed: Iterable[Key]) -> bool:
         """Store the version of one object that `owner` needs on one node, and return whether the version changed.
 
         If several owners (jobs or Datasets) need the same object, the node gets the version that changed last.
+
+        :param needed: the other objects that `owner` needs on the node
         """
-        claims, obj = self._claims.setdefault(place, {}), fresh.get(place)
+        claims = self._claims.setdefault(place, {})
         if claims.get(owner) == obj:
             return False
         claims.pop(owner, None)
         if obj is not None:
             claims[owner] = obj
         node, key = place
-        companions = frozenset(other for where, other in fresh if where == node and key == owner and other != key)
+        companions = frozenset(needed if key == owner else ())
         self._node(node).want(key, next(reversed(claims.values()), None), time.monotonic(), companions)
         if not claims:
             del self._claims[place]

@@ -31,6 +31,7 @@ INPUTS = f"{GROUP}/inputs"
 HELD_REPLICAS = f"{GROUP}/held-replicas"
 LOST_PODS = f"{GROUP}/lost-pods"
 APP = "app.sedna.io"
+_NAME_SUFFIX = f".{GROUP}/name"
 HASH_LENGTH = 16  # hex digits, few enough to fit in a label value
 # Up to version 0.6, Sedna's Global Manager used other names for two kinds, both in labels and in owner references.
 _OLD_KINDS = {"JointInferenceService": "JointInference", "ObjectSearchService": "ObjectSearch"}
@@ -93,6 +94,16 @@ def has_old_labels(child_labels: Mapping[str, str], job: Job[Any]) -> bool:
 def job_of(child_labels: Mapping[str, str], kind: str) -> tuple[str | None, str | None]:
     """Return the name and the UID of the job for which a child was created."""
     return _value(child_labels, name_label, kind), _value(child_labels, uid_label, kind)
+
+
+def jobs_named_by(child_labels: Mapping[str, str]) -> dict[str, str]:
+    """Return the job names in a child's labels, by the key of the label. See `name_labels`."""
+    return {key: name for key, name in child_labels.items() if key.endswith(_NAME_SUFFIX)}
+
+
+def name_labels(kind: str) -> list[str]:
+    """Return the keys of the labels that may hold the name of a job of this kind."""
+    return [name_label(each) for each in (kind, _OLD_KINDS.get(kind)) if each]
 
 
 def worker_of(child_labels: Mapping[str, str], kind: str) -> tuple[str | None, str | None]:

@@ -9,7 +9,7 @@ status must be written, or if the last worker has started. No event is dropped.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable
 
 from informers import Event, Object
 from informers.kinds import DEPLOYMENT, POD, SERVICE
@@ -20,17 +20,17 @@ from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle
 BATCH_PERIOD = 1.0  # seconds
 
 
-def event_delay(event: Event, job: Object, lifecycle: Lifecycle, workers: Iterable[Object]) -> float:
+def event_delay(event: Event, job: Object, lifecycle: Lifecycle, has_starting_worker: Callable[[], bool]) -> float:
     """Return the seconds by which the reconcile of a job may be delayed after an event.
 
-    :param workers: the job's cached pods and Deployments.
+    :param has_starting_worker: returns whether any pod or Deployment of the job `is_starting`.
     """
     old, new = event.old, event.new
     if new is None or new.deletion_timestamp is not None:
         return 0.0
     if old is None and new.kind == SERVICE.kind and new.controller is not None and new.controller.uid == job.uid:
         return BATCH_PERIOD  # a job's Service is created before its workers, so events about the workers will follow
-    return BATCH_PERIOD if _is_progress(old, new, job, lifecycle) and any(map(_is_starting, workers)) else 0.0
+    return BATCH_PERIOD if _is_progress(old, new, job, lifecycle) and has_starting_worker() else 0.0
 
 
 def _is_progress(old: Object | None, new: Object, job: Object, lifecycle: Lifecycle) -> bool:
@@ -51,7 +51,8 @@ def _is_progress(old: Object | None, new: Object, job: Object, lifecycle: Lifecy
     return old.annotations == new.annotations and _phase(old, lifecycle) == _phase(new, lifecycle)
 
 
-def _is_starting(worker: Object) -> bool:
+def is_starting(worker: Object) -> bool:
+    """Return whether a pod or Deployment has yet to start."""
     return pod_state(worker) is PodState.WAITING if worker.kind == POD.kind else not deployments.is_available(worker)
 
 

@@ -199,7 +199,7 @@ class JobReconciler(Generic[S]):
         stored = self._snapshot(job, now, context)
         snapshot = lost_pods.set_aside(take_over(stored))
         snapshot, unsaved, recheck = self._roll_out(snapshot, context)
-        self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(snapshot)})
+        self._sink.claim(Key.of(seen), dict.fromkeys(edge_nodes(snapshot), (edge_object(seen),)))
 
         plan = self._lifecycle.plan(snapshot)
         by_kind = desired_children.children(plan.children, (snapshot if plan.adopt else stored).observed, job)
@@ -244,7 +244,7 @@ class JobReconciler(Generic[S]):
         if isinstance(job, Job) and job.status.get("observedGeneration") == job.generation:
             snapshot = lost_pods.set_aside(take_over(self._snapshot(job, now, context)))
             nodes = edge_nodes(rollouts.as_recorded(snapshot) if self.sites else snapshot)
-            self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in nodes})
+            self._sink.claim(Key.of(seen), dict.fromkeys(nodes, (edge_object(seen),)))
         pause = self._lifecycle.pause
         update_status(context, self._recorder, seen, lambda stored: pause(stored.get("conditions") or (), now))
         self._pause_sites(seen, context)
@@ -265,8 +265,8 @@ class JobReconciler(Generic[S]):
     def event_delay(self, key: ObjectKey, event: Event) -> float:
         """Return the seconds by which the reconcile of a job may be delayed after an event."""
         job = self.by_job.jobs.get(key)
-        workers = (worker for kind in {POD, self._lifecycle.workload_kind} for worker in self.by_job.find(kind, key))
-        return 0.0 if job is None else batching.event_delay(event, job, self._lifecycle, workers)
+        has_starting_worker = partial(self.by_job.has_starting_worker, key)
+        return 0.0 if job is None else batching.event_delay(event, job, self._lifecycle, has_starting_worker)
 
     def _snapshot(self, job: Job[S], now: str, context: Context) -> JobSnapshot:
         options, workers = self._options, self._kind.workers(job, self._options)

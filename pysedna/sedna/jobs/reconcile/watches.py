@@ -30,7 +30,10 @@ from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import references
 from pysedna.sedna.jobs.children.worker import inputs_of
 from pysedna.sedna.jobs.children.workload import child_names
+from pysedna.sedna.jobs.reconcile.batching import is_starting
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
+
+_BY_JOB = "sedna.io/by-job"
 
 
 def watches_of(kind: JobKind[Any], options: JobOptions, owns: Sequence[Owns] = ()) -> list[Watch]:
@@ -64,18 +67,19 @@ def watches_of(kind: JobKind[Any], options: JobOptions, owns: Sequence[Owns] = (
 class ByJob:
     """Finds cached pods and Deployments by the job name in their labels.
 
-    The results include objects that a deleted job of the same name has left behind.
+    The results include objects that a deleted job of the same name has left behind. All kinds of jobs share one index,
+    so that an event costs nothing for the kinds that it does not concern.
     """
 
     def __init__(self, manager: Manager, kind: JobKind[Any]) -> None:
         self.kind = kind
-        self.jobs, self._index = manager.informers.informer(kind.resource).lister, f"job-{kind.name}"
+        self.jobs, self._labels = manager.informers.informer(kind.resource).lister, labels.name_labels(kind.name)
         kinds = (POD, kind.lifecycle.workload_kind)
         self._caches = {of: manager.informers.informer(of, managed_fields=True) for of in kinds}
         self.pods = self._caches[POD].lister
         for cache in self._caches.values():
-            if self._index not in cache.lister.index_names():
-                cache.add_index(self._index, lambda obj: [*map(str, _job_of(obj, kind.name))])
+            if _BY_JOB not in cache.lister.index_names():
+                cache.add_index(_BY_JOB, _index_values)
 
     def find(self, kind: GroupVersionKind, job: ObjectKey) -> list[Object]:
         """Return the cached objects of this kind that are labeled with the job's name, sorted by name.
@@ -83,7 +87,20 @@ class ByJob:
         The order of the objects in a cache differs from one manager process to another. Status messages list these
         objects, so without sorting, each manager would write a different message.
         """
-        return sorted(self._caches[kind].lister.by_index(self._index, str(job)), key=lambda obj: obj.name)
+        lister = self._caches[kind].lister
+        found = {obj.name: obj for label in self._labels for obj in lister.by_index(_BY_JOB, f"{label} {job}")}
+        return [found[name] for name in sorted(found)]
+
+    def has_starting_worker(self, job: ObjectKey) -> bool:
+        """Return whether a pod or Deployment of the job is still starting. The job's other workers are not read."""
+        listers = [cache.lister for cache in self._caches.values()]
+        return any(each.by_index(_BY_JOB, f"{label} {job} starting") for each in listers for label in self._labels)
+
+
+def _index_values(worker: Object) -> list[str]:
+    named = labels.jobs_named_by(worker.labels)
+    values = [f"{label} {ObjectKey(worker.namespace, name)}" for label, name in named.items()]
+    return [*values, *(f"{value} starting" for value in values if is_starting(worker))]
 
 
 def _job_of(worker: Object, kind: str) -> list[ObjectKey]:
