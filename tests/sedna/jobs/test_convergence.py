@@ -167,7 +167,19 @@ def kinds_with(lifecycle: type) -> list[str]:
     return [name for name, kind in JOB_KINDS.items() if isinstance(kind.lifecycle, lifecycle)]
 
 
-def check_example(kind: str, *, ignore: Sequence[str] = (), skip: Sequence[str] = (), **options: Any) -> None:
+def finishing(value: Any) -> Any:
+    """Return a copy of a manifest in which each pod template makes its simulated pods succeed at once."""
+    if isinstance(value, list):
+        return [*map(finishing, value)]
+    if not isinstance(value, dict):
+        return value
+    metadata = {"metadata": {"annotations": {"simulate.pysedna.io/run-seconds": "0"}}}
+    return {name: item | metadata if name == "template" else finishing(item) for name, item in value.items()}
+
+
+def check_example(
+    kind: str, *, finishes: bool = False, ignore: Sequence[str] = (), skip: Sequence[str] = (), **options: Any
+) -> None:
     scenario = Scenario(kind)
     if kind in JOB_KINDS:
         example = {"apiVersion": API_VERSION, "kind": kind, "metadata": KEY._asdict(), "spec": make.spec_of(kind)}
@@ -175,7 +187,7 @@ def check_example(kind: str, *, ignore: Sequence[str] = (), skip: Sequence[str] 
         example = make.model(KEY.name) if kind == "Model" else make.dataset(KEY.name)
     assert_converges(
         scenario.setup,
-        example,
+        finishing(example) if finishes else example,
         objects=[*REFERENCES, *EDITED_REFERENCES] if kind in JOB_KINDS else [make.secret("alpha")],
         kinds=[definition for definition in DEFINITIONS if definition["spec"]["names"]["kind"] == kind],
         external=scenario.claims,
@@ -191,7 +203,7 @@ def check_example(kind: str, *, ignore: Sequence[str] = (), skip: Sequence[str] 
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_kind_converges_from_its_example(kind: str) -> None:
     if kind in kinds_with(RunsToCompletion):
-        check_example(kind, skip=["edit", "delete-child:*:Service/*"])  # a finished job ignores both
+        check_example(kind, finishes=True, skip=["edit", "delete-child:*:Service/*"])  # a finished job ignores both
     elif kind in ("IncrementalLearningJob", "LifelongLearningJob"):
         # The data counts how often the job has started over. Rounds need a local controller: see the steps below.
         check_example(kind, ignore=["*.conditions.data"], skip=["unreached"])
