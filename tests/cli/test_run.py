@@ -34,7 +34,7 @@ def test_the_tests_and_the_linter_of_a_new_project_pass(tmp_path: Path, shape: s
     example = yaml.safe_load((project / "example.yaml").read_text())
     client = FakeClient(kinds=[*yaml.safe_load_all((project / "manifests/crds.yaml").read_text())])
     example["metadata"]["namespace"] = "default"
-    client.resource(example["apiVersion"], example["kind"]).create(example, strict=True)
+    client.resource(example["apiVersion"], example["kind"]).create(example, field_validation="Strict")
     for words in (["ruff", "check", "."], ["ruff", "format", "--check", "."], ["pytest", "-p", "no:cacheprovider"]):
         done = subprocess.run([sys.executable, "-m", *words], cwd=project, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
