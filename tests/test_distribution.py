@@ -48,7 +48,7 @@ def test_the_installed_wheel_works_in_an_empty_environment(tmp_path: Path) -> No
             finally:
                 operator.terminate()
     run(pysedna, "new", "backups")
-    expected = ".dockerignore Dockerfile README.md manifests pyproject.toml src tests"
+    expected = ".dockerignore Dockerfile README.md example.yaml manifests pyproject.toml src tests"
     assert sorted(path.name for path in (tmp_path / "backups").iterdir()) == expected.split()
     run(python, "-m", "pip", "install", "--quiet", "./backups")  # as in its image; the module reads a data file
     shutil.rmtree(tmp_path / "backups/src")
