@@ -118,7 +118,7 @@ class Story:
         return status.get("active") == active and status.get("observedGeneration") == obj["metadata"]["generation"]
 
     def value(self, pod: Object, name: str) -> str | None:
-        variables = pod.to_dict()["spec"]["containers"][0]["env"]
+        variables = pod.to_dict()["spec"]["containers"][0].get("env", [])  # a download pod has none
         return next((variable.get("value") for variable in variables if variable["name"] == name), None)
 
 
