@@ -180,6 +180,8 @@ class Connection:
         if "apply" in request.content_type and body["metadata"]["resourceVersion"] == "1":
             self.admit(body)
             verb, request = "create", replace(request, body=json.dumps(body).encode())
+        elif verb == "post" and request.info.kind == "Pod":  # a dry run
+            self.admit(body)
         self._before(verb, (request.info.api_version, request.info.kind), ObjectKey(request.namespace, request.name))
         if verb != "get":
             self.writes.append((verb, request.info.kind, request.name))
