@@ -1,15 +1,20 @@
-"""The work for a federated job grows no faster than the number of its trainers. The work is counted in calls."""
+"""The work for a fleet follows what has changed, and grows no faster than the fleet. The work is counted in calls."""
 
 from collections.abc import Callable
 from functools import partial
+from unittest.mock import Mock
 
 import pytest
 
 from pysedna.sedna.edge.claims import Claims
 from pysedna.sedna.edge.objects import EdgeObject, Key
 from pysedna.sedna.jobs.federated_learning import setup
+from pysedna.sedna.jobs.reconcile import record_store
+from pysedna.sedna.jobs.rollouts.records import read_site
+from pysedna.sedna.jobs.rollouts.waves import MAX_UNAVAILABLE
 from pysedna.testing import FakeClient, reconcile_once
-from tests.sedna.jobs import make
+from tests.sedna.jobs import make, world
+from tests.sedna.jobs.rollouts.fleet import Fleet
 from tests.support.calls import count_calls
 
 
@@ -39,3 +44,14 @@ def reconcile(trainers: int) -> Callable[[], object]:
 def test_the_calls_grow_linearly(prepare: Callable[[int], Callable[[], object]], sizes: tuple[int, ...]) -> None:
     few, more, many = (count_calls(prepare(size)) for size in sizes)
     assert many - more <= 1.1 * (more - few)
+
+
+def test_a_reconcile_of_a_model_does_not_decode_the_unchanged_records_of_its_sites(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    fleet, decode = Fleet(2), Mock(wraps=read_site)
+    monkeypatch.setattr(record_store, "read_site", decode)
+    fleet.annotate(world.MODEL, "little", MAX_UNAVAILABLE, "no number")
+    fleet.pass_time(5)
+    assert "no number" in str(fleet.status(world.MODEL, "little"))
+    assert decode.call_count == 0

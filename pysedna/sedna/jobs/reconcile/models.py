@@ -61,6 +61,7 @@ def add_model_controller(manager: Manager, options: JobOptions | None) -> Contro
         reconcile,
         name=name,
         report_status=False,
+        forget=records.forget,
         while_paused=while_paused,
         watches=[reporter.secrets, records.watch_of_model()],
         event_delay=lambda key, event: _BATCH_SECONDS if event.new and event.new.kind == REVISION.kind else 0.0,

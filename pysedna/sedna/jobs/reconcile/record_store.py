@@ -27,6 +27,7 @@ class RecordStore:
             cache.add_index(_BY_MODEL, lambda record: [*map(str, _model_of(record))])
         manager.permit(REVISION, "get", "create", "patch", "delete")
         self._lister = cache.lister
+        self._decoded: dict[ObjectKey, dict[Object, Site | None]] = {}
 
     def of_job(self, job: Object, context: Context) -> dict[str, Object]:
         """Return the records of a job's sites, by name."""
@@ -38,8 +39,14 @@ class RecordStore:
         return next((record for record in records if record.name == rollout_name(model)), None)
 
     def sites_of(self, model: ObjectKey) -> dict[str, Site]:
-        """Return the sites that use a Model, by the names of their records."""
-        return {each.name: site for each in self._lister.by_index(_BY_MODEL, str(model)) if (site := read_site(each))}
+        """Return the sites that use a Model, by the names of their records. Only changed records are decoded again."""
+        known, records = self._decoded.get(model, {}), self._lister.by_index(_BY_MODEL, str(model))
+        self._decoded[model] = decoded = {each: known.get(each) or read_site(each) for each in records}
+        return {record.name: site for record, site in decoded.items() if site is not None}
+
+    def forget(self, model: ObjectKey) -> None:
+        """Drop the decoded sites of a deleted Model."""
+        self._decoded.pop(model, None)
 
     def watches_of_job(self, kind: GroupVersionKind) -> list[Watch]:
         """Return the watches that reconcile a job when one of its records, or the rollout of its Model, changes.
