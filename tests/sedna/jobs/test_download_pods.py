@@ -413,3 +413,14 @@ def test_a_download_pod_requests_only_the_minimum_of_a_limit_range(monkeypatch: 
     scene.edit("little", url=NEW)
     (download,) = scene.downloads().values()
     assert download["spec"]["containers"][0]["resources"]["requests"] == {"cpu": "10m", "memory": "0"}
+
+
+def test_a_reconcile_that_only_waits_for_a_download_sends_no_dry_run() -> None:
+    scene, requests = Scene("JointInferenceService"), list[tuple[str, world.Kind]]()
+    scene.edit("little", url=NEW)
+    (download,) = scene.downloads()
+    scene.manager.fault = lambda verb, kind, key: requests.append((verb, kind))
+    before = scene.manager.reconciles
+    scene.set_download(download, state={"running": {}})
+    assert scene.manager.reconciles > before
+    assert ("post", world.POD) not in requests

@@ -138,7 +138,7 @@ def _as_dict(deployment: Mapping[str, Any]) -> dict[str, Any]:
 def _has_lost_its_cache(live: Object, desired: Mapping[str, Any]) -> bool:
     """Return whether new pods are rejected because a policy now forbids the host path of the node's model cache."""
     had, has = (uses_node_cache(each["spec"]["template"]["spec"]) for each in (live, desired))
-    return had and not has and readiness(live).message.startswith("FailedCreate")
+    return had and not has and are_pods_rejected(live)
 
 
 def adopt(live: Object, job: Job[Any], *, spec_hash: str, recreate: bool) -> dict[str, Any]:
@@ -199,6 +199,11 @@ def max_unavailable(live: Object, replicas: int) -> int:
 def is_available(live: Object) -> bool:
     """Return whether all replicas are rolled out and available. A Deployment that is scaled to 0 is not available."""
     return replicas(live) > 0 and not is_held(live) and readiness(live).ready
+
+
+def are_pods_rejected(live: Object) -> bool:
+    """Return whether the API server rejects the new pods of a Deployment."""
+    return readiness(live).message.startswith("FailedCreate")
 
 
 def rollout_problem(live: Object) -> Problem | None:

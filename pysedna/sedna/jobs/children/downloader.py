@@ -109,6 +109,15 @@ class Downloader:
         cache = [{"name": _CACHE_MOUNT["name"], "hostPath": source}] if self.namespace else []
         return [{"name": DOWNLOAD_VOLUME, "emptyDir": {}}, *cache]
 
+    def with_allowed_cache(self, template: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return a finished pod template, with a private cache in place of the node's cache unless that is used."""
+        spec = template["spec"]
+        if self.namespace or not uses_node_cache(spec):
+            return template
+        private = {"name": _CACHE_MOUNT["name"], "emptyDir": {}}
+        volumes = [private if volume["name"] == private["name"] else volume for volume in spec["volumes"]]
+        return {**template, "spec": {**spec, "volumes": volumes}}
+
     def container(self, index: int, download: Download) -> dict[str, Any]:
         """Return the init container for a download. The function `for_worker` adapts the container to a worker."""
         name = f"{_CONTAINER_PREFIX}{index}"

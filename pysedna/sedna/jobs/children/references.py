@@ -73,6 +73,10 @@ class ResolvedReferences:
     host_paths: HostPaths = DEFAULT_HOST_PATHS
     downloader: Downloader = field(default_factory=Downloader)
 
+    def without_cache(self) -> ResolvedReferences:
+        """Return these references for pods that do not mount the model cache of their node."""
+        return replace(self, downloader=replace(self.downloader, namespace=None))
+
     def with_version(self, name: str, version: Version | None) -> ResolvedReferences:
         """Return the references as if the Model `name` had another version. A missing Model stays missing."""
         if version is None or not isinstance(model := self.models.get(name), Model):

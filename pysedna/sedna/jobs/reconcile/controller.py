@@ -338,17 +338,18 @@ class JobReconciler(Generic[S]):
         """Return the snapshot with the templates that the workers should have now, and what has to be tried again.
 
         The second result has the write of a record if that write has failed. The third result is the number of seconds
-        until a failed dry run must be repeated.
+        until a failed dry run must be repeated, if the job has no sites.
         """
         if snapshot.problem is not None:
             self._pause_sites(snapshot.job.object, context)
             return snapshot, [], None
-        dry_run, failed = partial(_dry_run, context), None
-        snapshot, unchecked = preparation.with_admitted_cache(snapshot, dry_run)
-        if self.sites is not None:
-            snapshot, failed = self.sites.roll_out(snapshot, dry_run, unchecked.problem, context)
+        dry_run = partial(_dry_run, context)
+        if self.sites is None:
+            snapshot, unchecked = preparation.with_admitted_cache(snapshot, dry_run)
+            return snapshot, [], unchecked.retry_after
+        snapshot, failed = self.sites.roll_out(snapshot, dry_run, context)
         unsaved = [] if failed is None else [_Write("update", failed.kind, failed.key, partial(_fail, failed.error))]
-        return snapshot, unsaved, unchecked.retry_after
+        return snapshot, unsaved, None
 
     def _pause_sites(self, job: Object, context: Context) -> None:
         if self.sites is not None:

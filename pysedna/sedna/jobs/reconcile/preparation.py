@@ -15,7 +15,7 @@ because it may recover with its old model, whereas its replacement cannot start 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, NamedTuple
@@ -35,7 +35,7 @@ from pysedna.sedna.jobs.children.exclusive import lacks_room
 from pysedna.sedna.jobs.children.pod_state import is_active, is_cut_off, is_unaccepted, node_name, pending_message
 from pysedna.sedna.jobs.children.pods import bare_pod
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, REJECTED, Problem, combine
-from pysedna.sedna.jobs.children.references import storage_of
+from pysedna.sedna.jobs.children.references import ResolvedReferences, storage_of
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.workload import Workload, template_of
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
@@ -78,11 +78,11 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> tuple[JobSnap
     forbidden. New workers then get the cache, and after an error of the server, existing workers are not replaced. No
     event tells us when the webhook is back, so the second result then says when to ask again.
     """
-    found = snapshot.references
-    private = replace(found, downloader=replace(found.downloader, namespace=None))
-    for workload, storage in _downloading(snapshot):
+    private = snapshot.references.without_cache()
+    unsettled = (workload for workload in snapshot.workloads if not _is_settled(workload, snapshot))
+    for workload, storage in _downloading(unsettled, snapshot.references):
         other = storage_of(workload.worker.inputs, private)
-        if other != storage and not isinstance(other, Problem) and not _is_settled(workload, snapshot):
+        if other != storage and not isinstance(other, Problem):
             # The dry run needs a pod name that is not taken. A download pod's name is derived from the spec hash, and
             # an empty hash gives a name that no real pod has.
             probe = replace(workload, spec_hash="")
@@ -94,6 +94,11 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> tuple[JobSnap
             problem = Problem(answer.reason, f"cannot check a new pod, so the old worker is kept: {answer.message}")
             return snapshot, Preparation({}, None if answer.reason == REJECTED else problem, _retry_seconds(answer))
     return snapshot, Preparation()
+
+
+def needs_new_template(snapshot: JobSnapshot) -> bool:
+    """Return whether a worker with downloads has to be created or replaced, so that `with_admitted_cache` matters."""
+    return any(not _has_template(workload, snapshot) for workload in snapshot.workloads if _may_download(workload))
 
 
 def _is_cache_at_fault(
@@ -234,22 +239,35 @@ def _hold_reason(steps: Sequence[_Step]) -> Problem | None:
     return Problem(problem.reason, f"{waiting[0].summary}, so the old worker is kept: {problem.message}")
 
 
-def _downloading(snapshot: JobSnapshot) -> Iterator[tuple[Workload, Storage]]:
+def _downloading(workloads: Iterable[Workload], found: ResolvedReferences) -> Iterator[tuple[Workload, Storage]]:
     """Yield each workload that downloads something before it starts, together with its Storage."""
-    for workload in snapshot.workloads:
-        if any(input_.download for input_ in workload.worker.inputs):
-            storage = storage_of(workload.worker.inputs, snapshot.references)
-            if not isinstance(storage, Problem) and storage.init_containers:
-                yield workload, storage
+    for workload in filter(_may_download, workloads):
+        storage = storage_of(workload.worker.inputs, found)
+        if not isinstance(storage, Problem) and storage.init_containers:
+            yield workload, storage
+
+
+def _may_download(workload: Workload) -> bool:
+    return any(input_.download for input_ in workload.worker.inputs)
 
 
 def _is_settled(workload: Workload, snapshot: JobSnapshot) -> bool:
+    live = snapshot.observed.of(workload.kind).get(workload.name)
+    return (
+        live is not None
+        and _has_template(workload, snapshot)
+        and (workload.kind == POD or deployments.is_available(live))
+    )
+
+
+def _has_template(workload: Workload, snapshot: JobSnapshot) -> bool:
+    """Return whether a worker's pod or Deployment is up to date, and need not be written again."""
     live, kind = snapshot.observed.of(workload.kind).get(workload.name), snapshot.job.kind
     if live is None:
         return False
     if workload.kind == POD:
         return labels.spec_hash_of(live, kind) == workload.spec_hash and not _has_failed(live)
-    return deployments.template_hash(live, kind) == workload.spec_hash and deployments.is_available(live)
+    return deployments.template_hash(live, kind) == workload.spec_hash and not deployments.are_pods_rejected(live)
 
 
 def _has_failed(pod: Object) -> bool:

@@ -49,13 +49,21 @@ _CAUSE_LIMIT = 500  # characters
 _LOOK_SECONDS = 1.0  # a new trial may change nothing that would cause an event, so the site is looked at again
 
 
-def with_rollout(snapshot: JobSnapshot, dry_run: DryRun, unchecked: Problem | None, now: float) -> JobSnapshot:
+def with_rollout(snapshot: JobSnapshot, dry_run: DryRun, now: float) -> JobSnapshot:
     """Return the snapshot with the workloads that should run now, and with the next records of the job's sites.
 
-    :param unchecked: why it is unknown whether new pods may use the node's cache. No replacement begins then.
+    Most reconciles of a rollout only wait for a download, a wave or a worker. So the sites first advance without the
+    API server. If that leads to a new pod or template, they advance again from the start, now with dry-run requests.
+
     :param now: the Unix time.
     """
-    return _with_results(snapshot, [site.advance(dry_run, unchecked, now) for site in _sites(snapshot)])
+    new_pods: list[Mapping[str, Any]] = []
+    chosen = _with_results(snapshot, [site.advance(new_pods.append, None, now) for site in _sites(snapshot)])
+    if not new_pods and not preparation.needs_new_template(chosen):
+        return chosen
+    snapshot, cache_check = preparation.with_admitted_cache(snapshot, dry_run)
+    results = [site.advance(dry_run, cache_check.problem, now) for site in _sites(snapshot)]
+    return _with_results(snapshot, results, cache_check.retry_after)
 
 
 def as_recorded(snapshot: JobSnapshot) -> JobSnapshot:
@@ -91,9 +99,9 @@ def _sites(snapshot: JobSnapshot) -> list[_SiteView]:
     return [_SiteView(each, snapshot) for each in snapshot.workloads if is_service or each.worker.serves]
 
 
-def _with_results(snapshot: JobSnapshot, results: list[_Result]) -> JobSnapshot:
+def _with_results(snapshot: JobSnapshot, results: list[_Result], retry_after: float | None = None) -> JobSnapshot:
     chosen = {result.given.name: result.workload for result in results}
-    waits = [worker_health.requeue_after(snapshot), *(result.requeue_after for result in results)]
+    waits = [retry_after, worker_health.requeue_after(snapshot), *(result.requeue_after for result in results)]
     replacements = Replacements(
         held={name for name, workload in chosen.items() if workload is None},
         behind={result.given.name for result in results if result.is_behind},
@@ -141,7 +149,10 @@ class _SiteView:
         return _Result(self._given, workload, self._is_behind(revision), record)
 
     def advance(self, dry_run: DryRun, unchecked: Problem | None, now: float) -> _Result:
-        """Return the result of the site's next step. See `with_rollout` for the parameters."""
+        """Return the result of the site's next step.
+
+        :param unchecked: why it is unknown whether new pods may use the node's cache. No replacement begins then.
+        """
         rollout, worker = self._rollout, self._worker()
         site, question = self._judge(worker, dry_run, now)
         goal, download = rules.goal_of(site, worker, rollout), Preparation()
@@ -263,6 +274,7 @@ class _SiteView:
             template = self._live_template(site)
         if template is None:
             return None
+        template = self._snapshot.references.downloader.with_allowed_cache(template)
         # If the node has had no room for two pods, the way back has no room for two pods either.
         stops_first = self._deployment is None or deployments.is_recreated(self._deployment)
         node = pinned_node(template["spec"])

@@ -12,7 +12,6 @@ from dataclasses import replace
 from informers import InformersError, Object, ObjectKey
 from pysedna.controller import Context, FailedWrite, Manager
 from pysedna.sedna.api.common import MODEL
-from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile import record_store, rollouts
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, SiteRecord
@@ -38,19 +37,19 @@ class Sites:
         return replace(observed, records=records, rollouts=found, warnings=warnings)
 
     def roll_out(
-        self, snapshot: JobSnapshot, dry_run: DryRun, unchecked: Problem | None, context: Context
+        self, snapshot: JobSnapshot, dry_run: DryRun, context: Context
     ) -> tuple[JobSnapshot, FailedWrite | None]:
         """Store the next records of a job's sites, and return the result of `rollouts.with_rollout`.
 
         If a record cannot be stored, the workers stay as the stored records say, and the failed write is returned too.
         """
-        job, chosen = snapshot.job.object, rollouts.with_rollout(snapshot, dry_run, unchecked, self._now())
+        job, chosen = snapshot.job.object, rollouts.with_rollout(snapshot, dry_run, self._now())
         for record in chosen.replacements.records:
             try:
                 _save(context, job, record)
             except InformersError as error:
                 failed = FailedWrite("update", REVISION.kind, ObjectKey(job.namespace, record.name), error, False)
-                return rollouts.as_recorded(snapshot), failed
+                return rollouts.as_recorded(replace(snapshot, references=chosen.references)), failed
         return chosen, None
 
     def pause(self, job: Object, context: Context) -> None:

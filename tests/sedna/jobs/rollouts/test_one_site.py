@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from informers.errors import ForbiddenError
+from pysedna.sedna.jobs.children.downloader import uses_node_cache
 from pysedna.sedna.jobs.rollouts.site import DEADLINE, MIN_READY_SECONDS
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.rollouts.fleet import REVISION, STORE, Fleet, waiting
@@ -270,6 +271,18 @@ def test_an_inference_pod_that_the_server_rejects_goes_back_long_before_the_dead
     learning.pass_time(30)
     assert learning.serving() == {0: "v1"}
     assert "a policy" in learning.status(LEARNING, "a")["conditions"][-1]["message"]
+
+
+def test_the_way_back_gives_up_the_cache_of_the_node_if_a_policy_has_forbidden_it_since(learning: Fleet) -> None:
+    def admit(pod: dict[str, Any]) -> None:
+        if uses_node_cache(pod["spec"]):
+            raise ForbiddenError("a policy")
+
+    edit_inference(learning, **CRASH)
+    learning.until(lambda: not learning.serving())
+    learning.manager.client.admit = admit
+    learning.pass_time(60)
+    assert learning.serving() == {0: "v1"}
 
 
 def test_the_way_back_does_not_need_the_secret_of_the_old_model(fleet: Fleet) -> None:
