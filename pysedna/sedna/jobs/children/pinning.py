@@ -47,7 +47,7 @@ def updated_tolerations(pod: Object, template: Mapping[str, Any]) -> list[Any] |
     can remove the toleration's time limit.
     """
     desired = template["spec"].get("tolerations")
-    stored: Sequence[Any] = pod.to_dict()["spec"].get("tolerations") or []
+    stored = [dict(each) for each in pod["spec"].get("tolerations") or ()]
     result = list(stored)
     for ours in _OUTAGE_TOLERATIONS:
         if isinstance(desired, list) and ours in desired:

@@ -17,7 +17,6 @@ from informers.objects import failure_message
 from pysedna.controller import is_paused
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.download_pods import name_prefix
-from pysedna.sedna.jobs.children.exclusive import mappings_in
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
     is_active,
@@ -148,5 +147,4 @@ def _is_offline(workload: Workload, pods: Sequence[Object], snapshot: JobSnapsho
 
 
 def _has_probes(pod: Object) -> bool:
-    containers = mappings_in(pod.to_dict()["spec"], "containers")
-    return all(container.get("readinessProbe") or container.get("startupProbe") for container in containers)
+    return all(each.get("readinessProbe") or each.get("startupProbe") for each in pod["spec"].get("containers") or ())
