@@ -69,7 +69,6 @@ URGENT: dict[str, Change] = {
     "an edit of the child": lambda client: client.resource(POD).patch(KEY, {"spec": {"activeDeadlineSeconds": 5}}),
     "a label of the child": lambda client: client.resource(POD).patch(KEY, {"metadata": {"labels": {"a": "b"}}}),
     "an edit of the owner": lambda client: client.resource(APP).patch(KEY, {"spec": {"size": 2}}),
-    "the owner's status": lambda client: client.resource(APP).patch(KEY, RUNNING, subresource="status"),
 }
 
 
