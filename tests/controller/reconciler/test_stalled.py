@@ -87,7 +87,9 @@ def test_a_rejection_that_may_pass_by_itself_does_not_stall_the_object(app: App,
 
 def test_a_failed_child_stalls_its_owner_with_the_message_of_ready(app: App) -> None:
     failed = fail_job(app)
-    assert condition(failed, "Stalled") | {"type": "Ready", "status": "False"} == condition(failed)
+    ready = condition(failed)  # it has been false since the Job started, so its time may differ
+    own = {"type": "Ready", "status": "False", "lastTransitionTime": ready["lastTransitionTime"]}
+    assert condition(failed, "Stalled") | own == ready
     assert readiness(failed).state == "Failed"
 
 
