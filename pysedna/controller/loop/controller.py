@@ -388,7 +388,9 @@ class Controller:
             if _log.isEnabledFor(logging.DEBUG):
                 _log.debug("%s %s: queued because %s", self.name, key, describe(watch, event))
             delay = 0.0 if self._event_delay is None else self._event_delay(key, event)
-            if (delay := max(delay, self.processor.pace.delay(key, event) if mapped else 0.0)) > 0:
+            if self.processor.pace.postpones(key, event, delay, priority):
+                return
+            if delay > 0:
                 self.queue.add_after(key, delay, priority=priority)
             elif backlog is not None and event.reason is Reason.INITIAL:
                 backlog.add(key, priority)

@@ -95,7 +95,7 @@ class Processor:
         """Seconds to wait until the caches show the writes of the key's previous reconcile."""
         self.own_writes = OwnWrites(caches)
         self.resync = Resync(resync, clock.now)
-        self.pace = Pace(clock.now)
+        self.pace = Pace(queue, clock.now)
         self._name, self._handler, self._caches = name, handler, caches
         self._client, self._queue, self._clock, self._gate, self._recorder = client, queue, clock, gate, recorder
         self._workers, self._timeout = workers, timeout
@@ -119,7 +119,7 @@ class Processor:
                 attempt.log.debug("reconcile started")
             began, existed, decision = self._clock.now(), self._caches[0].has(key), _ABANDONED
             self._watchdog.begin(attempt)
-            self.pace.begin(key, began)
+            self.pace.begin(key)
             try:
                 outcome = self.call(key, attempt)
                 decision = decide(outcome)
@@ -127,7 +127,7 @@ class Processor:
                 attempt.close()
                 self._watchdog.end(attempt)
                 decision = self._end(attempt, decision, took := self._clock.now() - began)
-                self.pace.end(key, began, took)
+                self.pace.end(key, took)
             if isinstance(outcome, Exception):
                 self.failures.report(key, attempt, outcome, decision)
             else:

@@ -1,4 +1,4 @@
-"""After a reconcile, changes to the status of related objects wait for a rest. No other event waits."""
+"""After a reconcile, changes that concern only a status wait for a rest. No other event waits."""
 
 from __future__ import annotations
 
@@ -6,8 +6,9 @@ from collections.abc import Callable
 
 import pytest
 
-from informers import Json
+from informers import Event, EventType, Json, Object, Reason
 from pysedna.controller import Context, Manager
+from pysedna.controller.loop.pace import changes_only_status
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, POD, child, pod_spec
 from tests.support.managers import deliver_events, stepping
@@ -19,6 +20,10 @@ Change = Callable[[FakeClient], object]
 
 def report(client: FakeClient) -> None:
     client.resource(POD).patch(KEY, RUNNING, subresource="status")
+
+
+def report_of_owner(client: FakeClient) -> None:
+    client.resource(APP).patch(KEY, RUNNING, subresource="status")
 
 
 def seconds_until_queued(change: Change, took: float, *, during: bool = False, after: float = 0.0) -> float:
@@ -56,8 +61,21 @@ def test_a_status_event_waits_nine_times_as_long_as_the_reconcile_took_and_at_mo
     assert seconds_until_queued(report, took) == pytest.approx(rest, abs=0.011)
 
 
-def test_a_status_event_during_the_reconcile_waits_too() -> None:
-    assert seconds_until_queued(report, 0.05, during=True) == pytest.approx(0.45, abs=0.011)
+@pytest.mark.parametrize("change", [report, report_of_owner])
+@pytest.mark.parametrize(("took", "rest"), [(0.05, 0.45), (5.0, 1.0)])
+def test_a_status_event_during_the_reconcile_waits_for_the_whole_rest(change: Change, took: float, rest: float) -> None:
+    assert seconds_until_queued(change, took, during=True) == pytest.approx(rest, abs=0.011)
+
+
+@pytest.mark.parametrize(("generations", "waits"), [((1, 1), True), ((1, 2), False), ((None, None), False)])
+def test_without_spec_and_status_only_the_generation_shows_that_an_update_is_no_edit(
+    generations: tuple[int | None, ...], waits: bool
+) -> None:
+    old, new = (
+        Object.from_dict({"metadata": {"name": "a", "resourceVersion": version} | ({"generation": n} if n else {})})
+        for version, n in zip("12", generations, strict=True)
+    )
+    assert changes_only_status(Event(EventType.UPDATE, old, new, Reason.WATCH)) is waits
 
 
 def test_a_status_event_after_the_rest_does_not_wait() -> None:
