@@ -320,7 +320,7 @@ class ChildSet:
             if owned.cached(stored.key) is stored and rules.other_inputs(found.id) == found.other_inputs:
                 self._findings.by_manifest[fingerprint] = found
                 if rules.confidential_field and not is_passed_back:
-                    self._attempt.seen_secrets.add((stored.api_version, stored.kind), encoded)
+                    self._attempt.seen_secrets.add_manifest((stored.api_version, stored.kind), encoded)
                 return Outcome(found.id, owned.owns, stored, judged=_judged(found, owned.owns))
         data = to_json(child)
         expect(data.get("apiVersion") and data.get("kind"), "children", "objects with apiVersion and kind", data)
@@ -440,6 +440,8 @@ class ChildSet:
 
     def _remember(self, child: Desired, stored: Object) -> None:
         """Note that `stored` needs no write, so that the next reconcile can skip the comparison."""
+        if child.owns.is_partial:
+            return  # `stored` is the whole object, which the user does not want to be kept in memory
         found, outcome = self._finding(stored), self.outcomes[child.id]
         outcome.judged = _judged(found, child.owns)
         # A Namespace or a CRD is needed to handle other children. A paused or terminating child needs further steps.

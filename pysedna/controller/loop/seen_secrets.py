@@ -36,7 +36,7 @@ class SeenSecrets:
     """
 
     def __init__(self) -> None:
-        self._seen: deque[Mapping[str, Any]] = deque(maxlen=_LIMIT)
+        self._seen: deque[Mapping[str, Any] | bytes] = deque(maxlen=_LIMIT)
         self._bodies: list[bytes] = []
         self._decoded: dict[_Value, None] = {}  # the values decoded from earlier bodies, oldest first
         self._lock = threading.Lock()
@@ -55,6 +55,12 @@ class SeenSecrets:
                 latest = dict.fromkeys(_values(self._bodies))
                 earlier = [value for value in self._decoded if value not in latest]
                 self._decoded, self._bodies = dict.fromkeys(earlier[-_LIMIT:]) | latest, []
+
+    def add_manifest(self, kind: tuple[str, str], encoded: bytes) -> None:
+        """Remember the JSON of a desired child if `kind` is Secret. The JSON is decoded only for a message."""
+        if kind == SECRET:
+            with self._lock:
+                self._seen.append(encoded)
 
     def values(self) -> set[str]:
         """Return each Secret value in four forms: as text, as separate lines, as the repr of its bytes, and in base64.

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from informers import ForbiddenError, Json, Object, ObjectKey
 from pysedna.controller import Context, Manager, Owns
+from pysedna.controller.loop import seen_secrets
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, MAP, POD, child, pod_spec
 from tests.support.calls import count_calls
@@ -28,11 +30,13 @@ CONTENT: dict[tuple[str, str], Json] = {
 class Operator:
     """A reconciler that keeps its memory between reconciles, each of which runs `function`."""
 
-    def __init__(self) -> None:
+    def __init__(self, **options: Any) -> None:
         self.client = FakeClient({"apiVersion": APP[0], "kind": APP[1], "metadata": KEY._asdict(), "spec": {}})
         self.function: Callable[[Context], object] = lambda context: None
         self.manager = Manager(self.client, name="test", http=None)
-        self.controller = self.manager.reconciler(APP, self._reconcile, owns=[*map(Owns, CONTENT)])
+        self.controller = self.manager.reconciler(
+            APP, self._reconcile, owns=[Owns(kind, **options) for kind in CONTENT]
+        )
         self.reconcile: Callable[[], object] = lambda: None
 
     def _reconcile(self, app: Json, context: Context) -> None:
@@ -52,8 +56,8 @@ class Operator:
 
 
 @contextmanager
-def running() -> Iterator[Operator]:
-    operator = Operator()
+def running(**options: Any) -> Iterator[Operator]:
+    operator = Operator(**options)
     with operator.manager.informers, stepping(operator.manager, operator.controller) as operator.reconcile:
         yield operator
 
@@ -140,6 +144,22 @@ def test_nothing_is_remembered_of_children_that_are_gone(operator: Operator) -> 
         operator.settle()
     findings = operator.controller.reconciler._records[KEY].findings  # type: ignore[attr-defined]
     assert (len(findings.by_uid), len(findings.by_manifest)) == (2, 2)
+
+
+def test_nothing_is_remembered_that_a_partial_cache_leaves_out() -> None:
+    with running(metadata_only=True) as operator:
+        operator.desire(SECRET, 2)
+        operator.settle()
+        findings = operator.controller.reconciler._records[KEY].findings  # type: ignore[attr-defined]
+        assert not any("data" in found.obj for found in (*findings.by_uid.values(), *findings.by_manifest.values()))
+
+
+def test_the_values_of_unchanged_secrets_are_not_decoded(operator: Operator, monkeypatch: pytest.MonkeyPatch) -> None:
+    operator.desire(SECRET, 20)
+    operator.settle()
+    monkeypatch.setattr(seen_secrets, "_spellings", spellings := Mock(return_value=()))
+    assert operator.reconcile() is None
+    spellings.assert_not_called()
 
 
 def unchanged(operator: Operator, count: int) -> None:
