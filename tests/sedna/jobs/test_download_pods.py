@@ -424,3 +424,22 @@ def test_a_reconcile_that_only_waits_for_a_download_sends_no_dry_run() -> None:
     scene.set_download(download, state={"running": {}})
     assert scene.manager.reconciles > before
     assert ("post", world.POD) not in requests
+
+
+@pytest.mark.parametrize("url", [NEW, "/models/new.pb"])
+@pytest.mark.parametrize(("error", "reason"), [(ForbiddenError, "WorkerRejected"), (InternalError, "ServerError")])
+def test_an_old_worker_is_kept_if_the_server_begins_to_refuse_its_successor_during_the_download(
+    url: str, error: type[ApiError], reason: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    scene = Scene("JointInferenceService")
+    scene.cluster.patch(scene.kind, "job", {"spec": {"edgeWorker": {"model": {"name": "other"}}}})
+    scene.cluster.create(make.model("other", url))
+    scene.work()
+    (download,), before = scene.downloads(), scene.cluster.find(world.DEPLOYMENT, EDGE) or {}
+    with monkeypatch.context() as outage:
+        scene.reject_pods(outage, b"MODEL_URL", error)
+        scene.set_status(download, phase="Succeeded")
+        assert (scene.status()["reason"], scene.urls(EDGE), [*scene.downloads()]) == (reason, {OLD}, [download])
+    scene.manager.clock.advance(preparation.RETRY_SECONDS)
+    scene.work()
+    assert (scene.cluster.find(world.DEPLOYMENT, EDGE) or {})["spec"] != before["spec"]

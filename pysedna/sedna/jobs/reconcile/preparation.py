@@ -110,12 +110,15 @@ def _is_cache_at_fault(
     return control.reason == REJECTED and control != rejection and dry_run(with_cache) == rejection
 
 
-def prepare(successor: Workload, snapshot: JobSnapshot, dry_run: DryRun, *, run: int) -> Preparation:
+def prepare(successor: Workload, snapshot: JobSnapshot, dry_run: DryRun, *, run: int, is_due: bool) -> Preparation:
     """Return the download pods for the successor of a worker, and what they have achieved.
 
     A rolling update needs no download pod, because it stops the old pods only when the new pods are ready.
 
+    A dry run checks the successor's own pod before a download, and again just before the old worker is stopped.
+
     :param run: a new value repeats the download.
+    :param is_due: whether the old worker is replaced at once if the result has no problem.
     """
     if isinstance(storage := successor.storage(snapshot.references), Problem):
         return Preparation(problem=storage)
@@ -123,22 +126,25 @@ def prepare(successor: Workload, snapshot: JobSnapshot, dry_run: DryRun, *, run:
         return Preparation()
     steps = [_step(successor, storage, node, snapshot, dry_run, run) for node in _nodes(successor, snapshot)]
     is_new = any(name not in snapshot.observed.download_pods for name in _pods(steps))
-    if is_new and (rejection := _check_successor(successor, snapshot, dry_run)) is not None:
-        return Preparation(problem=rejection, retry_after=RETRY_SECONDS)
+    wait = _hold_reason(steps)
+    if (is_new or (is_due and wait is None)) and (error := _check_successor(successor, snapshot, dry_run)):
+        done = {name: pod for name, pod in _pods(steps).items() if name in snapshot.observed.download_pods}
+        return Preparation(done, error, _retry_seconds(error))
     retry_after = min((step.retry_after for step in steps if step.retry_after is not None), default=None)
-    return Preparation(_pods(steps), _hold_reason(steps), retry_after)
+    return Preparation(_pods(steps), wait, retry_after)
 
 
 def _check_successor(successor: Workload, snapshot: JobSnapshot, dry_run: DryRun) -> Problem | None:
-    """Return why the API server would reject the successor's own pod.
+    """Return why the API server would reject the successor's own pod, or why the server cannot tell.
 
     A full quota does not count, because the old worker's share of the quota becomes free before that pod is created.
     """
     template = template_of(snapshot.job, successor, snapshot.references)
     error = None if template is None else dry_run(bare_pod(snapshot.job, f"{successor.name}-check", template))
-    if error is None or error.reason != REJECTED or "exceeded quota" in error.message:
+    if error is None or "exceeded quota" in error.message:
         return None
-    return Problem(REJECTED, f"the new worker would be rejected, so the old worker is kept: {error.message}")
+    what = "would be rejected" if error.reason == REJECTED else "cannot be checked"
+    return Problem(error.reason, f"the new worker {what}, so the old worker is kept: {error.message}")
 
 
 def sign_of_life(workload: Workload, snapshot: JobSnapshot, dry_run: DryRun) -> Preparation | None:
