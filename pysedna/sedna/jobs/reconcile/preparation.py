@@ -110,15 +110,14 @@ def _is_cache_at_fault(
     return control.reason == REJECTED and control != rejection and dry_run(with_cache) == rejection
 
 
-def prepare(successor: Workload, snapshot: JobSnapshot, dry_run: DryRun, *, run: int, is_due: bool) -> Preparation:
+def prepare(successor: Workload, snapshot: JobSnapshot, dry_run: DryRun, *, run: int, check: bool) -> Preparation:
     """Return the download pods for the successor of a worker, and what they have achieved.
 
     A rolling update needs no download pod, because it stops the old pods only when the new pods are ready.
 
-    A dry run checks the successor's own pod before a download, and again just before the old worker is stopped.
-
     :param run: a new value repeats the download.
-    :param is_due: whether the old worker is replaced at once if the result has no problem.
+    :param check: whether a dry run checks the successor's own pod once the downloads have ended. Before a download,
+        that pod is always checked.
     """
     if isinstance(storage := successor.storage(snapshot.references), Problem):
         return Preparation(problem=storage)
@@ -127,7 +126,7 @@ def prepare(successor: Workload, snapshot: JobSnapshot, dry_run: DryRun, *, run:
     steps = [_step(successor, storage, node, snapshot, dry_run, run) for node in _nodes(successor, snapshot)]
     is_new = any(name not in snapshot.observed.download_pods for name in _pods(steps))
     wait = _hold_reason(steps)
-    if (is_new or (is_due and wait is None)) and (error := _check_successor(successor, snapshot, dry_run)):
+    if (is_new or (check and wait is None)) and (error := _check_successor(successor, snapshot, dry_run)):
         done = {name: pod for name, pod in _pods(steps).items() if name in snapshot.observed.download_pods}
         return Preparation(done, error, _retry_seconds(error))
     retry_after = min((step.retry_after for step in steps if step.retry_after is not None), default=None)

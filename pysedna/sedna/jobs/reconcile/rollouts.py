@@ -158,8 +158,9 @@ class _SiteView:
         goal, download = rules.goal_of(site, worker, rollout), Preparation()
         if goal is not None:
             if_prepared = rules.proceed(site, worker, rollout, self._ticket, goal, None, now)
-            is_due = rules.revision_to_run(if_prepared, worker, rollout) == goal
-            download = self._prepare(self._at(goal.version, site), site, dry_run, unchecked, is_due=is_due)
+            # Without a dry run, a site that has met an obstacle would ask for a ticket again, only to decline it again.
+            check = bool(site.obstacle) or rules.revision_to_run(if_prepared, worker, rollout) == goal
+            download = self._prepare(self._at(goal.version, site), site, dry_run, unchecked, check=check)
         site = rules.proceed(site, worker, rollout, self._ticket, goal, download.problem, now)
         revision = rules.revision_to_run(site, worker, rollout)
         if goal == revision:  # the replacement has begun
@@ -167,7 +168,7 @@ class _SiteView:
 
         workload, room = self._workload_for(site, revision), Preparation()
         if workload is not None and not rules.is_going_back(site) and preparation.is_stuck(workload, self._snapshot):
-            room = self._prepare(workload, site, dry_run, unchecked, is_due=True)
+            room = self._prepare(workload, site, dry_run, unchecked, check=True)
         is_unseen = self._stored is None and worker.live is None  # such a worker needs no record yet
         annotations = None if is_unseen else annotations_of(site, self._saved)
         has_begun = site.trial is not None and site.trial.spec_hash != (self._site.trial and self._site.trial.spec_hash)
@@ -198,11 +199,11 @@ class _SiteView:
         return site, question or Preparation()
 
     def _prepare(
-        self, successor: Workload, site: Site, dry_run: DryRun, unchecked: Problem | None, *, is_due: bool
+        self, successor: Workload, site: Site, dry_run: DryRun, unchecked: Problem | None, *, check: bool
     ) -> Preparation:
         if (problem := self._mistake or unchecked) is not None:
             return Preparation(problem=Problem(problem.reason, _shown(problem.message)))
-        found = preparation.prepare(successor, self._snapshot, dry_run, run=site.checks, is_due=is_due)
+        found = preparation.prepare(successor, self._snapshot, dry_run, run=site.checks, check=check)
         return replace(found, problem=found.problem and Problem(found.problem.reason, _shown(found.problem.message)))
 
     def _is_renumbered(self) -> bool:

@@ -273,6 +273,22 @@ def test_an_inference_pod_that_the_server_rejects_goes_back_long_before_the_dead
     assert "a policy" in learning.status(LEARNING, "a")["conditions"][-1]["message"]
 
 
+def test_a_site_whose_last_dry_run_is_rejected_does_not_ask_for_one_ticket_after_another(fleet: Fleet) -> None:
+    checks = []
+
+    def admit(pod: dict[str, Any]) -> None:
+        if pod["metadata"]["name"].endswith("-check"):
+            checks.append(pod)
+            if len(checks) > 1:
+                raise ForbiddenError("a policy")
+
+    fleet.manager.client.admit = admit
+    fleet.ship("v2")
+    fleet.pass_time(20)
+    assert (fleet.serving(), fleet.site(0)["reason"]) == ({0: "v1"}, "WorkerRejected")
+    assert len(checks) < 10
+
+
 def test_the_way_back_gives_up_the_cache_of_the_node_if_a_policy_has_forbidden_it_since(learning: Fleet) -> None:
     def admit(pod: dict[str, Any]) -> None:
         if uses_node_cache(pod["spec"]):
