@@ -418,9 +418,11 @@ def settle(cluster: Cluster, *managers: HandManager, kubelets: bool = True) -> N
     a deadline would otherwise pass before the kubelets have had their turn. Without `kubelets`, the clock never jumps
     that far, because the manager would take the terminating pods for lost.
     """
-    for _ in range(200):
+    for turn in range(200):
         moved = [cluster.collect(), cluster.run_deployments(), kubelets and cluster.run_kubelets()]
         for manager in managers:
+            if turn >= 100:  # two managers whose writes have failed report different errors until their backoffs end
+                manager.clock.advance(0.1)
             moved += [manager.pull_all(), manager.run_due(within=BATCH_PERIOD)]
         if not any(moved) and not (kubelets and any(manager.run_next() for manager in managers)):
             return
