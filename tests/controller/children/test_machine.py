@@ -114,6 +114,7 @@ class Cluster(RuleBasedStateMachine):
         self.endings: dict[str, str] = {}  # how each App was deleted, by uid
         self.excused: set[str] = set()  # Apps whose edited children have passed to another one
         self.doubtful: set[str] = set()  # Apps of which an operator cannot know whether their deletion cascades
+        self.late: set[str] = set()  # children that a stale cache has led a program to create after their App was gone
         self.saved: list[tuple[Json, Origin | None]] = []
         self.restoring: list[Callable[[], None]] = []
         self.actor: Program | str = "user"
@@ -324,6 +325,8 @@ class Cluster(RuleBasedStateMachine):
         if origin and origin.edited and origin.owner != uid_of(app):
             self.excused.add(origin.owner)
         self.origins[uid_of(new)] = Origin(uid_of(app), program.name, parts[0], key_of(new))
+        if old is None and uid_of(app) not in self.objects:
+            self.late.add(uid_of(new))
         if parts == ["password"] and old:
             self.expect(old["data"] == new["data"], new, "is create-only, but was changed")
         if parts == ["web"]:
@@ -340,6 +343,8 @@ class Cluster(RuleBasedStateMachine):
         if origin.part == "kept" or (isinstance(program, Program) and program.name != origin.program):
             return False
         if self.endings.get(origin.owner, "Orphan") != "Orphan":
+            return True
+        if program == "garbage collector" and uid_of(child) in self.late:  # it is removed before anyone can use it
             return True
         if not isinstance(program, Program) or program.app is None or uid_of(program.app) != origin.owner:
             return False
@@ -499,6 +504,17 @@ def test_children_that_were_orphaned_are_not_taken_back_from_a_stale_cache() -> 
     cluster.delete(0, "Orphan")
     cluster.reconcile_with_fault("shop", "one", ("crash", 1))
     cluster.teardown()
+
+
+def test_an_orphaning_deletion_keeps_the_children_that_existed_while_a_stale_cache_creates_another() -> None:
+    cluster, spec = Cluster(), {"parts": ["data"], "revision": 1, "token": False}
+    cluster.install(spec, False)
+    cluster.apply("one", spec | {"parts": ["password", "data"]})
+    cluster.let_cache_lag("shop", "App")
+    cluster.delete(0, "Orphan")
+    cluster.reconcile_with_fault("shop", "one", ("other writer", 1))
+    cluster.teardown()
+    assert [obj["kind"] for obj in cluster.objects.values()] == ["PersistentVolumeClaim"]
 
 
 @pytest.mark.slow
