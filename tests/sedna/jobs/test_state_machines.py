@@ -491,3 +491,12 @@ TestOneManagerOfJobs = CompletingMachine.TestCase
 TestTwoManagersOfJobs = TwoCompletingManagers.TestCase
 TestOneManagerOfServices = RunningMachine.TestCase
 TestTwoManagersOfServices = TwoRunningManagers.TestCase
+
+
+def test_a_pod_that_has_copied_the_labels_of_a_pinned_worker_gets_no_tolerations() -> None:
+    machine = CompletingMachine()
+    machine.begin(COMPLETING)
+    machine.everything_settles()
+    machine.somebody_copies_our_labels(0)
+    machine.teardown()
+    machine.nobody_elses_objects_are_touched()

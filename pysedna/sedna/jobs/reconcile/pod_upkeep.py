@@ -24,7 +24,7 @@ def patches(snapshot: JobSnapshot) -> Iterator[tuple[Object, Mapping[str, Any]]]
     for pods, patch_of in ((snapshot.observed.pods, _catch_up), (snapshot.observed.lost, _release)):
         for pod in pods:
             workload = by_slot.get(labels.slot_of(pod.labels, kind))
-            if workload is not None and (patch := patch_of(pod, workload, snapshot)):
+            if workload is not None and _is_worker(pod, snapshot) and (patch := patch_of(pod, workload, snapshot)):
                 metadata = {**patch.get("metadata", {}), "resourceVersion": pod.resource_version}
                 yield pod, {**patch, "metadata": metadata}
 
@@ -40,6 +40,15 @@ def evicted_pods_to_delete(snapshot: JobSnapshot) -> list[Object]:
             pods = [pod for pod in observed.pods_of(workload, snapshot.job) if pod_state(pod) is PodState.EVICTED]
             result += sorted(pods, key=lambda pod: (str(pod.creation_timestamp), pod.name))[:-1]
     return result
+
+
+def _is_worker(pod: Object, snapshot: JobSnapshot) -> bool:
+    """Return whether the job or a Deployment controls a pod. Any other pod has only copied the job's labels.
+
+    A real Deployment controls its pods through a ReplicaSet, which the embedded cluster leaves out.
+    """
+    owner = pod.controller
+    return owner is not None and (owner.uid == snapshot.job.uid or owner.kind in ("ReplicaSet", DEPLOYMENT.kind))
 
 
 def _catch_up(pod: Object, workload: Workload, snapshot: JobSnapshot) -> dict[str, Any]:
