@@ -13,6 +13,8 @@ from pathlib import Path
 import busy
 import click
 import failover
+import fleet
+import large_job
 import latency
 import lists
 import msgspec
@@ -31,22 +33,24 @@ TABLES: dict[str, Callable[[Setting], Table]] = {
     "latency": latency.compare,
     "operators": operators.compare,
     "scale": operators.scale,
+    "job": large_job.compare,
     "shards": shards.compare,
     "lists": lists.compare,
     "memory": lists.memory,
     "official": official.compare,
     "failover": failover.compare,
     "sedna": sedna.jobs,
+    "fleet": fleet.compare,
     "busy": busy.compare,
 }
 WITH_PYTHON_PEERS = {"latency", "operators", "official"}
-WITH_GO = {"latency", "operators", "lists", "memory", "failover"}
+WITH_GO = {"latency", "operators", "job", "lists", "memory", "failover"}
 ROUNDS = 3
 PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
 CHARTED = ("latency", "operators")
 
 INTRODUCTION = """
-`make bench` generates this page in about 40 minutes, so do not edit the page by hand. The command installs the
+`make bench` generates this page in about an hour, so do not edit the page by hand. The command installs the
 libraries that pysedna is compared with into `~/.cache/pysedna/benchmarks`, and saves the raw figures in
 `build/benchmarks`. To measure only some tables again, pass their names: `make bench BENCH_ARGS="latency lists"`. The
 name of a table is at the start of the last paragraph of its section. The other tables keep their figures and dates.
@@ -100,7 +104,8 @@ def measure(name: str, programs: Programs, *, rounds: int, quick: bool) -> Table
     date, load = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime()), os.getloadavg()[0]
     began = time.monotonic()
     try:
-        with ControlPlane(controllers=()) as plane:
+        controllers = fleet.CONTROLLERS if name == "fleet" else ()
+        with ControlPlane(controllers=controllers, controller_manager_args=fleet.CONTROLLER_OPTIONS) as plane:
             cluster = Cluster(plane)
             table = TABLES[name](Setting(cluster, programs, rounds, quick))
             servers = cluster.versions()

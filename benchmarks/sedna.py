@@ -61,16 +61,16 @@ def measure(setting: Setting, count: int, *, at_once: bool) -> Figures:
     create("Model", "model", {"url": "/models/model.pb", "format": "pb"})
     create("Dataset", "data", {"url": "/data/data.csv", "format": "csv", "nodeName": NODE})
     with cluster.watching(JOB, namespace, observe), Process(command, cluster.kubeconfig) as manager:
-        manager.wait_until(partial(_is_ready, address), "the manager was ready")
+        manager.wait_until(partial(is_ready, address), "the manager was ready")
         manager.wait_until_idle()
-        before, cpu = _counters(address), manager.cpu()
+        before, cpu = counters(address), manager.cpu()
         for number in range(count):
             create(JOB[1], f"job-{number}", _spec())
             if not at_once:
                 manager.wait_until(partial(running.__contains__, f"job-{number}"), "the job was running")
         manager.wait_until(lambda: len(running) == count, "all jobs were running")
         manager.wait_until_idle()
-        figures = {column: (total - before[column]) / count for column, total in _counters(address).items()}
+        figures = {column: (total - before[column]) / count for column, total in counters(address).items()}
         figures["CPU ms per job"] = 1000 * (manager.cpu() - cpu) / count
         pods = cluster.client.resource("v1", "Pod").iterate(namespace=namespace)
         one_per_job = {pod.controller: pod for pod in pods if "train" in pod.name}
@@ -85,14 +85,16 @@ def _spec() -> dict[str, Any]:
     }
 
 
-def _is_ready(address: str) -> bool:
+def is_ready(address: str) -> bool:
+    """Return whether the manager that serves health checks at `address` is ready."""
     try:
         return urllib3.request("GET", f"http://{address}/readyz", retries=False).status == 200
     except urllib3.exceptions.HTTPError:
         return False
 
 
-def _counters(address: str) -> Figures:
+def counters(address: str) -> Figures:
+    """Return how many requests and reconciles the manager at `address` has counted."""
     metrics = urllib3.request("GET", f"http://{address}/metrics").data
     names = {REQUESTS: "rest_client_requests_total", RECONCILES: "controller_runtime_reconcile_total"}
     return {column: sum(value for _, value in samples(metrics, name)) for column, name in names.items()}

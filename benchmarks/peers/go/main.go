@@ -1,8 +1,9 @@
-// The contenders in Go. See ../../operators.py and ../../lists.py for how they are measured.
+// The contenders in Go. See ../../operators.py, ../../large_job.py and ../../lists.py for how they are measured.
 //
 //	peer operator NAMESPACE   the operator, with CreateOrUpdate
 //	peer waves NAMESPACE      the same, side by side
 //	peer apply NAMESPACE      the operator, with server-side apply
+//	peer training NAMESPACE   the operator for one job with many pods
 //	peer list NAMESPACE       an informer of pods
 //	peer strip NAMESPACE      the same without managedFields
 //	peer delay ADDRESS TIME   no contender: the proxy of ../../latency.py
@@ -33,6 +34,8 @@ func main() {
 		runOperator(namespace, writeSideBySide)
 	case "apply":
 		runOperator(namespace, applyChildren)
+	case "training":
+		runTrainer(namespace)
 	case "list":
 		listPods(namespace, nil)
 	case "strip":
@@ -42,7 +45,7 @@ func main() {
 		check(err)
 		runDelay(os.Args[2], roundTrip)
 	default:
-		panic("expected operator, waves, apply, list, strip or delay, got " + mode)
+		panic("expected operator, waves, apply, training, list, strip or delay, got " + mode)
 	}
 }
 

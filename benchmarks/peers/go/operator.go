@@ -26,14 +26,19 @@ type reconciler struct {
 	writeChildren childWriter
 }
 
-func runOperator(namespace string, writeChildren childWriter) {
-	scheme.Scheme.AddKnownTypes(pageVersion, &Page{}, &PageList{})
+func newManager(namespace string) ctrl.Manager {
 	metav1.AddToGroupVersion(scheme.Scheme, pageVersion)
 	manager, err := ctrl.NewManager(ctrl.GetConfigOrDie(), ctrl.Options{ // has no rate limit by default
 		Metrics: metrics.Options{BindAddress: "0"},
 		Cache:   cache.Options{DefaultNamespaces: map[string]cache.Config{namespace: {}}},
 	})
 	check(err)
+	return manager
+}
+
+func runOperator(namespace string, writeChildren childWriter) {
+	scheme.Scheme.AddKnownTypes(pageVersion, &Page{}, &PageList{})
+	manager := newManager(namespace)
 	builder := ctrl.NewControllerManagedBy(manager).For(&Page{}).WithOptions(controller.Options{MaxConcurrentReconciles: 4})
 	for _, child := range slices.Concat(waves(&Page{})...) {
 		builder.Owns(child.object)
