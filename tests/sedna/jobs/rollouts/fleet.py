@@ -33,7 +33,7 @@ def crds_that_drop_our_status() -> list[Any]:
         (version,) = spec["versions"]
         status = version["schema"]["openAPIV3Schema"]["properties"]["status"]
         status["properties"] = {name: status["properties"][name] for name in kept[spec["names"]["kind"]]}
-        del version["additionalPrinterColumns"]
+        del status["default"], version["additionalPrinterColumns"]
     return definitions
 
 
