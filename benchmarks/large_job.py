@@ -37,7 +37,7 @@ operator.
 
 
 def compare(setting: Setting) -> Table:
-    """Measure both operators with both sizes."""
+    """Measure the operators in pysedna and controller-runtime, each with a job of 100 pods and a job of 1,000 pods."""
     few, many = setting.size(100), setting.size(1000)
     table = Table("One job with many pods", ABOUT.format(few=few, many=many, events=EVENTS, rate=WRITES_PER_SECOND))
     rows = {f"{library}, {size:,} pods": (library, size) for size in (few, many) for library in (GO, OURS)}

@@ -524,7 +524,10 @@ class ChildSet:
 
 
 def _judged(found: Finding, owns: Owns) -> tuple[Object, Readiness] | None:
-    """Return `Outcome.judged`. The user's function `Owns.ready` may read more than the child, so it is asked again."""
+    """Return the child with its known readiness, or None if the user's function `Owns.ready` decides on readiness.
+
+    That function may depend on more than the child, so each reconcile has to call the function again.
+    """
     return (found.obj, found.readiness) if owns.ready is None else None
 
 

@@ -27,7 +27,7 @@ from pysedna.controller.children.tracking import ChildId, Owner
 
 @dataclass(slots=True)
 class Finding:
-    """The facts about one version of a stored child that every reconcile needs."""
+    """The ID, the readiness and other properties of a stored child. They are valid only for the version `obj`."""
 
     obj: Object
     id: ChildId
@@ -50,7 +50,7 @@ class Findings:
         """The children that needed no write, by the `fingerprint` of their manifests."""
 
     def of(self, child: Object, owner: Owner, earlier: Findings) -> Finding:
-        """Return the finding about `child`. The child is decoded only if neither we nor `earlier` have seen it."""
+        """Return the finding about `child`. Decode the child only if this version has no finding yet."""
         found = self.by_uid.get(child.uid) or earlier.by_uid.get(child.uid)
         if found is None or found.obj is not child:
             is_listed = tracking.relation(child, owner) in tracking.LISTED
@@ -66,7 +66,7 @@ def owner_inputs(owner: Owner) -> bytes:
 
 
 def fingerprint(child: object, encoded: bytes, of_owner: bytes) -> Hashable:
-    """Return a value that is equal for two children only if they ask for the same writes.
+    """Return a hash of a desired child and its owner. The hash changes if the manifest to apply changes.
 
     :param child: an item that was passed to `Context.apply_children`. Its class may define its kind
     :param encoded: the JSON of `child`, or the identity of a stored child that was passed back

@@ -24,7 +24,7 @@ class Memory:
         self.fights = Fights(clock)
         self.retries = Retries(clock)
         self.findings = Findings()
-        """What the last reconcile has found out about the children. The only purpose is to save time."""
+        """The results of the last reconcile for each child, so that the next reconcile can skip unchanged children."""
         self.followed_up: dict[ChildId, str] = {}
         """For each child, a fingerprint of its state when `KindRules.follow_up` last finished.
 

@@ -20,7 +20,7 @@ _EXCLUSIVE = ("clusterIP", "clusterIPs", "healthCheckNodePort", "host", "hostnam
 
 
 class Obstacles:
-    """What the errors of the rejected children of one kind say about the old children of that kind."""
+    """The old children of one kind that may have caused the API server to reject new children of that kind."""
 
     def __init__(self, errors: Iterable[Exception | None]) -> None:
         # The API server reports an occupied healthCheckNodePort with the status code 500. So we also read the message

@@ -195,9 +195,9 @@ class Controller:
 
         :param stop: passed on to each reconcile as `Context.stop`
         """
-        # The workers start once the watches in `first` have delivered an event for each cached object. `first` has the
-        # watch of the reconciled kind, and every watch with observers. Observers are event callbacks that may save
-        # information which the reconciles need.
+        # Some watches have observers, which are event callbacks that save information for the reconciles. These watches
+        # and the watch of the reconciled kind are registered first. The workers start only after those watches have
+        # delivered an event for each cached object.
         (own, informer), *rest = self.sources
         others = [source for source in rest if not source[0].observers]
         other_watches = OtherWatches(self._needs_other_watches, partial(self._register_changes, others), self._now)
@@ -256,7 +256,11 @@ class Controller:
     def _register_all(
         self, sources: Sequence[Source], backlog: Backlog, loading: list[Registration]
     ) -> list[Registration]:
-        """Register `sources`. Append to `loading` the registrations whose initial events `backlog` has to wait for."""
+        """Add one event handler to each informer in `sources`, and return the registrations of the handlers.
+
+        :param loading: gets the registrations of the informers that have synced already. The caller waits until these
+            handlers have received their initial events, and then releases `backlog`
+        """
         registrations = []
         for informer, watches in _by_informer(sources).items():
             # An informer that has not synced yet may take arbitrarily long to deliver the events for its existing
@@ -268,7 +272,7 @@ class Controller:
         return registrations
 
     def _register_changes(self, sources: Sequence[Source]) -> list[Registration]:
-        """Register `sources`, and ignore the objects that are in the caches that have synced."""
+        """Add one event handler to each informer in `sources`. Objects that are cached already queue no keys."""
         return [
             self.register([*map(without_initial, watches)] if informer.has_synced() else watches, informer)
             for informer, watches in _by_informer(sources).items()
@@ -444,7 +448,7 @@ def _by_informer(sources: Sequence[Source]) -> dict[SharedInformer, list[Watch]]
 
 
 def _both(first: Callable[[Event], None], second: Callable[[Event], None]) -> Callable[[Event], None]:
-    """Return an event handler that calls two handlers. An exception in the first does not hide the event."""
+    """Return an event handler that calls two handlers. The second is called even if the first raises."""
 
     def on_event(event: Event) -> None:
         try:

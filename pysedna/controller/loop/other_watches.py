@@ -17,10 +17,13 @@ _IDLE_SECONDS = 600.0
 
 
 class OtherWatches:
-    """The event handlers that a controller needs only while it has objects. Thread-safe.
+    """Adds and removes the event handlers for all kinds except the reconciled kind. Thread-safe.
+
+    The handlers are added when the first object of the reconciled kind appears, and removed `_IDLE_SECONDS` after the
+    last object has been deleted.
 
     :param is_needed: returns whether the handlers are needed now
-    :param register: adds the handlers. They do not get the objects that are already cached
+    :param register: adds the handlers, without add events for the objects that are already cached
     """
 
     def __init__(
@@ -33,7 +36,10 @@ class OtherWatches:
         self._needed_at = now()
 
     def start(self, register_with_objects: Callable[[], Sequence[Registration]]) -> None:
-        """Add the handlers if they are needed. Only these handlers also get the objects that are already cached."""
+        """Add the handlers at the start of the controller, unless the reconciled kind has no objects.
+
+        :param register_with_objects: adds the handlers, with an add event for each object that is already cached
+        """
         with self._lock:
             self._is_asleep = not self._is_needed()
             if not self._is_asleep:
@@ -50,7 +56,7 @@ class OtherWatches:
                 self._registrations, self._is_asleep = self._register(), False
 
     def tick(self) -> None:
-        """Remove the handlers if they have not been needed for some time."""
+        """Remove the handlers if the reconciled kind has had no objects for `_IDLE_SECONDS`. Called periodically."""
         with self._lock:
             if self._is_asleep or self._is_needed():
                 self._needed_at = self._now()
@@ -59,7 +65,7 @@ class OtherWatches:
                 self._is_asleep = True
 
     def stop(self) -> None:
-        """Remove the handlers for good."""
+        """Remove the handlers when the controller stops. A later call of `wake` does not add them again."""
         with self._lock:
             self._remove()
             self._is_asleep = False

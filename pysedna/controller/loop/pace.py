@@ -26,7 +26,7 @@ _CHANGES_WITH_STATUS = {"resourceVersion", "managedFields"}
 
 
 class Pace:
-    """Knows until when each key rests, and queues the key afterwards if a status has changed. Thread-safe."""
+    """Delays the status events of a key until the rest after its last reconcile has ended. Thread-safe."""
 
     def __init__(self, queue: WorkQueue[ObjectKey], now: Callable[[], float]) -> None:
         self._queue, self._now = queue, now

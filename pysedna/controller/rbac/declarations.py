@@ -84,7 +84,8 @@ def controller_permits(
     """Yield the permits that a controller needs for these watches. They do not cover the writes of its reconcile."""
     for watch in (own, *watches):
         # `Context.get` needs the verb "get" when a cache cannot answer. Granting "get" exposes no additional data,
-        # because the watch already needs "list".
+        # because the watch already needs "list". A watch of metadata gets no "get" by default, because its controller
+        # may have no need for the whole objects.
         yield for_selected(watch.kind, watch, ["list", "watch"] if watch.metadata_only else ["get", "list", "watch"])
     namespaced = resources[own.kind].namespaced
     yield for_selected(own.kind, own, ["get"])  # to read the object again after a conflict

@@ -70,10 +70,10 @@ class KindRules:
         """Change a manifest in place, before its digest is computed. Raise ValueError if the manifest is invalid."""
 
     def other_inputs(self, child: ChildId) -> object:
-        """Return what these rules read for a child, apart from its manifest and the stored child.
+        """Return the data that these rules read for a child, apart from its manifest and the stored child.
 
-        If none of the three has changed since a reconcile found the child up to date, the other methods for one child
-        are not called, see `findings`.
+        A reconcile skips a child that was up to date if this data, the manifest and the stored child are all unchanged.
+        See `findings`.
         """
         return None
 

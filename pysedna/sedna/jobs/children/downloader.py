@@ -110,7 +110,7 @@ class Downloader:
         return [{"name": DOWNLOAD_VOLUME, "emptyDir": {}}, *cache]
 
     def with_allowed_cache(self, template: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Return a finished pod template, with a private cache in place of the node's cache unless that is used."""
+        """Return a saved pod template. If the node's cache is forbidden, an emptyDir volume replaces that cache."""
         spec = template["spec"]
         if self.namespace or not uses_node_cache(spec):
             return template

@@ -158,7 +158,8 @@ class _SiteView:
         goal, download = rules.goal_of(site, worker, rollout), Preparation()
         if goal is not None:
             if_prepared = rules.proceed(site, worker, rollout, self._ticket, goal, None, now)
-            # Without a dry run, a site that has met an obstacle would ask for a ticket again, only to decline it again.
+            # Check the new pod if the old worker would stop now. Also keep checking after a rejection. Otherwise the
+            # site would count as prepared again, get a new ticket, and decline that ticket, in an endless loop.
             check = bool(site.obstacle) or rules.revision_to_run(if_prepared, worker, rollout) == goal
             download = self._prepare(self._at(goal.version, site), site, dry_run, unchecked, check=check)
         site = rules.proceed(site, worker, rollout, self._ticket, goal, download.problem, now)
