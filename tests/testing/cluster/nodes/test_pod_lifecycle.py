@@ -256,7 +256,9 @@ def test_a_pod_that_has_ended_is_removed_at_once() -> None:
 
 
 def test_a_pod_held_only_by_finalizers_is_not_removed_again() -> None:
-    life = Life(pod()).at(0).at(1).deleted(grace=0).at(2)
+    held = pod()
+    held["metadata"]["finalizers"] = ["example.com/keep"]
+    life = Life(held).at(0).at(1).deleted(grace=0).at(2)
     assert life.phase == "Failed"
     assert not life.last.remove
     assert not life.at(3).last.remove
