@@ -27,9 +27,11 @@ def is_finished(status: Mapping[str, Any]) -> bool:
 
 def is_removable(metadata: Mapping[str, Any]) -> bool:
     """Return whether the node has to complete the pod's deletion once the pod has stopped."""
-    # When a terminating pod has stopped, its node sends a final delete request with a grace period of 0. That request
-    # is not needed if the pod's grace period is already 0, because only finalizers can keep such a pod in existence.
-    return metadata.get("deletionTimestamp") is not None and metadata.get("deletionGracePeriodSeconds") != 0
+    # When a terminating pod has stopped, its node sends a final delete request with a grace period of 0. A pod whose
+    # grace period is already 0 needs that request too: kube-apiserver marks and removes a pod in two writes, and skips
+    # the second write if the client has gone. The request is of no use only if the pod waits for its finalizers.
+    waits_for_finalizers = metadata.get("deletionGracePeriodSeconds") == 0 and metadata.get("finalizers")
+    return metadata.get("deletionTimestamp") is not None and not waits_for_finalizers
 
 
 def initial_status(pod: Mapping[str, Any], now: float, *, pod_ip: str, host_ip: str) -> Json:

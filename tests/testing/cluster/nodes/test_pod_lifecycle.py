@@ -264,6 +264,10 @@ def test_a_pod_held_only_by_finalizers_is_not_removed_again() -> None:
     assert not life.at(3).last.remove
 
 
+def test_a_pod_that_an_interrupted_deletion_has_left_is_removed() -> None:
+    assert Life(pod()).at(0).at(1).deleted(grace=0).at(2).last.remove
+
+
 def test_a_pod_that_another_writer_ended_is_left_unchanged() -> None:
     evicted = {**pod(), "status": {"phase": "Failed", "reason": "Evicted"}}
     life = Life(evicted).at(0)
