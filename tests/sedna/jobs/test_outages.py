@@ -179,4 +179,9 @@ def test_a_deployment_stops_creating_pods_while_its_node_rejects_them(fleet: Fle
     fleet.start_manager()
     fleet.connect("edge-0")
     eventually(lambda: fleet.status(JI, "helmets")["active"] == 2, "the worker runs again")
-    eventually(lambda: len(fleet.pods(EDGE_WORKER)) == 2, "only the newest of the evicted pods is left")
+
+    def phases() -> list[str]:
+        return sorted(pod["status"]["phase"] for pod in fleet.pods(EDGE_WORKER).values())
+
+    # A ReplicaSet that is scaled down may delete the newest pod before it learns that the pod was evicted.
+    eventually(lambda: phases() in (["Failed", "Running"], ["Running"]), "at most one of the evicted pods is left")
