@@ -264,6 +264,12 @@ def test_a_service_converges(kind: str) -> None:
     )
 
 
+def test_a_stale_cache_does_not_take_back_the_orphaned_record_of_a_site() -> None:
+    service = Scenario("FeatureExtractionService")
+    sample = "orphan:2 relist:2:FeatureExtractionService"
+    service.check(service.create, service.delete, objects=REFERENCES[:2], sample=sample)
+
+
 def test_an_autoscaler_converges() -> None:
     service = Scenario("JointInferenceService")
     edits = [service.patch(cloudWorker={"hpa": hpa}) for hpa in ({"maxReplicas": 2}, {"maxReplicas": 3}, None)]

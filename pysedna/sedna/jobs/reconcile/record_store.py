@@ -84,7 +84,7 @@ def save(
     """Create or update a record, unless it already has the annotations. Return whether the record was written.
 
     :param stored: the record as the reconcile has read it, or None if there was none.
-    :raises Cancelled: the record has changed on the server.
+    :raises Cancelled: the record has changed on the server, or its owner has been deleted.
     """
     resource = context.client.resource(REVISION)
     changed = {
@@ -96,6 +96,11 @@ def save(
     }
     with _unless_stale():
         if stored is None:
+            # With a stale owner, we would adopt a record that the owner's deletion has just orphaned, and the garbage
+            # collector would delete that record. Kubernetes' controllers check the same (`RecheckDeletionTimestamp`).
+            live = context.client.resource(owner.api_version, owner.kind).get(owner.key)
+            if (live.uid, live.deletion_timestamp) != (owner.uid, None):
+                raise Cancelled(f"{owner.kind} {owner.name} has been deleted")
             given = {key: value for key, value in changed.items() if value is not None}
             metadata = {"name": name, "namespace": owner.namespace, "annotations": given, **identity}
             try:
