@@ -55,7 +55,8 @@ def test_five_workers_that_start_in_turn_cost_two_status_writes_and_one_event(
             react(manager, after=0.1)
     assert cluster.all((world.SEDNA, kind))[0]["status"]["active"] == 5, "the last worker is reported at once"
     react(manager, after=60)
-    assert requests == {"get": 2, "create": creations, "patch": 2}
+    sites = 5 if kind.endswith("Service") else 0  # the job is read once more before each site gets its record
+    assert requests == {"get": 2 + sites, "create": creations, "patch": 2}
     # A service's manager also reconciles the Model, and looks once more at workers whose trials have begun.
     assert (len(recorder.events), manager.reconciles) == (1, 5 if kind.endswith("Service") else 3)
 
