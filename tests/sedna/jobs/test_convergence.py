@@ -21,6 +21,7 @@ from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge import stages
 from pysedna.sedna.jobs import KeepsRunning, RunsToCompletion
 from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.children.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.pod_state import may_run
 from pysedna.testing import FakeClient, assert_converges
 from tests.sedna.jobs import make, world
@@ -154,6 +155,12 @@ def finish_workers(client: FakeClient) -> None:
         set_phase(client, pod.name, "Succeeded")
 
 
+def finish_downloads(client: FakeClient) -> None:
+    for pod in client.stored(*POD):
+        if pod.controller and is_download_pod(pod, pod.controller.kind) and may_run(pod):
+            set_phase(client, pod.name, "Succeeded")
+
+
 def fail_worker(client: FakeClient) -> None:
     set_phase(client, client.stored(*POD)[-1].name, "Failed")
 
@@ -260,6 +267,7 @@ def test_a_service_converges(kind: str) -> None:
         start_workers,
         service.delete,
         objects=REFERENCES[:2],
+        others=[finish_downloads],
         sample="rejected:1:1 down:2 rejected:2:1 crash:3:1",
     )
 
