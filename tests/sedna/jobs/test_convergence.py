@@ -39,6 +39,9 @@ ALL_FAULTS = bool(os.environ.get("ALL_FAULTS"))
 KEY = ObjectKey("ns", "a")
 RESTORE = "restore"  # a job does not take back workers that were restored with it, see docs/concepts/limits.md
 COUNTERS = [f"*.{labels.GENERATION}", f"*.{labels.ROLL}"]  # they depend on how many edits a child has seen
+# The records of rollouts remember earlier versions, and are named after the UIDs of their owners. Some of the faults
+# that only `make soak` injects therefore change the records on purpose.
+IGNORED = [*COUNTERS, "ControllerRevision"] if ALL_FAULTS else COUNTERS
 REFERENCES = [make.model("model"), make.model("little"), make.dataset("data-0"), make.dataset("data-1")]
 # What edited names refer to. With a reference that is missing, the old workers stay on purpose.
 EDITED_REFERENCES = [
@@ -125,7 +128,7 @@ class Scenario:
             reset=self.reset,
             quiet=70,
             workloads=False,
-            ignore=[*COUNTERS, *ignore],
+            ignore=[*IGNORED, *ignore],
             skip=["unreached", RESTORE, *skip],  # each controller owns pods and Services, even if its kind has none
             replay=None if ALL_FAULTS else sample,
             budget=math.inf,
@@ -200,7 +203,7 @@ def check_example(
         external=scenario.claims,
         reset=scenario.reset,
         quiet=70,
-        ignore=[*COUNTERS, *ignore],
+        ignore=[*IGNORED, *ignore],
         skip=[*skip, RESTORE] if kind in JOB_KINDS else skip,
         budget=20_000 if ALL_FAULTS else 1000,
         **options,
