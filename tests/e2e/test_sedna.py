@@ -30,6 +30,7 @@ STORE_MOUNT = {"name": "store", "mountPath": "/store"}
 @pytest.fixture(scope="module", autouse=True)
 def manager(node: Node) -> Iterator[None]:
     """The guide's kustomization.yaml, for the images of the guest."""
+    remove_agent(node)  # the agent of earlier tests might evict first, and leaves no room for the workers' requests
     shutil.copytree(ROOT / "deploy", node.folder / "site/pysedna/deploy")
     kustomization = yaml.safe_load(documented("sedna/deploying.md", "resources:"))
     kustomization["images"] = IMAGES
@@ -139,7 +140,6 @@ def test_a_job_is_not_training_while_its_trainer_keeps_crashing(node: Node) -> N
 
 
 def test_an_evicted_trainer_is_replaced_although_it_exits_with_0(node: Node, hogs: Hogs) -> None:
-    remove_agent(node)  # it might evict first
     node.reserve(RESERVED)
     start_job(node, "evicted")
     node.wait("federatedlearningjob/evicted --for condition=Training")
