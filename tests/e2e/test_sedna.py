@@ -153,11 +153,12 @@ def test_an_evicted_trainer_is_replaced_although_it_exits_with_0(node: Node, hog
 
 @pytest.mark.usefixtures("hogs")
 def test_pinned_workers_keep_running_through_an_outage_that_evicts_other_pods(node: Node) -> None:
-    def pinned(hog: str) -> dict[str, Any]:
-        return pod_spec(hog) | {"nodeName": "cloud", "hostNetwork": True, "tolerations": []}
+    small = {"requests": {"memory": "20Mi"}}  # for a while after an eviction, the kubelet rejects BestEffort pods
 
-    node.wait("node/cloud --for condition=MemoryPressure=False")  # the pods are BestEffort
-    start_job(node, "outage", tolerations=[])
+    def pinned(hog: str) -> dict[str, Any]:
+        return pod_spec(hog, resources=small) | {"nodeName": "cloud", "hostNetwork": True, "tolerations": []}
+
+    start_job(node, "outage", tolerations=[], resources=small)
     named = {"apiVersion": "sedna.io/v1alpha1", "metadata": {"name": "outage"}}
     service = {"model": {"name": "outage"}, "template": {"spec": pinned("features")}}
     ordinary = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "ordinary"}, "spec": pinned("ordinary")}
