@@ -335,10 +335,10 @@ def test_a_round_of_learning_converges(kind: str, format: str) -> None:
         job.report("Deploy", "Ready", input={"models": [new, old]}),
         job.delete,
         objects=[*REFERENCES[:2], make.dataset("samples", f"/data/d.{format}", format=format)],
+        others=[finish_downloads],
         skip=[
             "recreate:*:Model/*",  # a job starts over with a new Model, even if that Model has the same name and spec
             "*:8+*",  # the Model gets no metrics from a job that is deleted before its deployment is noticed
-            "delete-child:8:*",  # no kubelet runs the download pod, so the old inference pod stays unless it is deleted
         ],
         sample="delete-child:2:Pod/ns/a-train-0 down:5 delete-child:6:Pod/ns/a-eval-0 rejected:8:3",
     )
