@@ -30,7 +30,9 @@ STORE_MOUNT = {"name": "store", "mountPath": "/store"}
 @pytest.fixture(scope="module", autouse=True)
 def manager(node: Node) -> Iterator[None]:
     """The guide's kustomization.yaml, for the images of the guest."""
-    remove_agent(node)  # the agent of earlier tests might evict first, and leaves no room for the workers' requests
+    # Earlier tests leave the OOM agent installed. The agent requests memory that the workers need, and might evict a
+    # worker before the kubelet does.
+    remove_agent(node)
     shutil.copytree(ROOT / "deploy", node.folder / "site/pysedna/deploy")
     kustomization = yaml.safe_load(documented("sedna/deploying.md", "resources:"))
     kustomization["images"] = IMAGES

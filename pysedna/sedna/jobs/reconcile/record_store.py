@@ -96,8 +96,9 @@ def save(
     }
     with _unless_stale():
         if stored is None:
-            # With a stale owner, we would adopt a record that the owner's deletion has just orphaned, and the garbage
-            # collector would delete that record. Kubernetes' controllers check the same (`RecheckDeletionTimestamp`).
+            # The cache may still have an owner that a user has deleted with --cascade=orphan. If we gave the orphaned
+            # record back to that owner, the garbage collector would delete the record. So we read the owner from the
+            # server first, as Kubernetes' controllers do before they adopt an object (`RecheckDeletionTimestamp`).
             live = context.client.resource(owner.api_version, owner.kind).get(owner.key)
             if (live.uid, live.deletion_timestamp) != (owner.uid, None):
                 raise Cancelled(f"{owner.kind} {owner.name} has been deleted")

@@ -27,9 +27,10 @@ def is_finished(status: Mapping[str, Any]) -> bool:
 
 def is_removable(metadata: Mapping[str, Any]) -> bool:
     """Return whether the node has to complete the pod's deletion once the pod has stopped."""
-    # When a terminating pod has stopped, its node sends a final delete request with a grace period of 0. A pod whose
-    # grace period is already 0 needs that request too: kube-apiserver marks and removes a pod in two writes, and skips
-    # the second write if the client has gone. The request is of no use only if the pod waits for its finalizers.
+    # When a terminating pod has stopped, its node sends a final delete request with a grace period of 0.
+    # kube-apiserver handles such a request in two steps: it marks the pod, and then removes the pod. If the client
+    # disconnects in between, the marked pod stays, so the node has to send the request again. But if a marked pod has
+    # finalizers, the pod is waiting for them, and another request would change nothing.
     waits_for_finalizers = metadata.get("deletionGracePeriodSeconds") == 0 and metadata.get("finalizers")
     return metadata.get("deletionTimestamp") is not None and not waits_for_finalizers
 
