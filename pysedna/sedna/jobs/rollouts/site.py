@@ -338,6 +338,8 @@ def _still_matters(failure: Failure, site: Site, worker: Worker, rollout: Rollou
     """Return whether the failed template might be tried again, or whether the rollout may still need the failure."""
     if worker.phase == "ready" and site.trial is None and worker.live == failure.spec_hash:
         return False
+    if site.model and worker.latest.version is None:
+        return True  # the Model is missing, and may be created again with the version that has failed
     if rollout is not None and failure.ticket is not None and failure.ticket.attempt == rollout.attempt:
         return True
     versions = (site.version, rollout and rollout.previous)

@@ -213,6 +213,18 @@ def test_a_model_that_is_created_again_goes_on_where_its_rollout_was(fleet: Flee
     assert models(fleet)[3] == ("v1" if url == "crash" else None)
 
 
+@pytest.mark.parametrize("propagation", ["Background", "Orphan"])
+def test_a_halt_outlasts_a_time_without_the_model(fleet: Fleet, propagation: str) -> None:
+    fleet.ship("crash")
+    fleet.pass_time(40)
+    fleet.fewest = 3
+    fleet.cluster.delete(world.MODEL, "little", propagation=propagation)
+    fleet.pass_time(5)
+    fleet.cluster.create(make.model("little", f"{STORE}crash"))
+    fleet.pass_time(40)
+    assert (fleet.fewest, fleet.rollout()) == (3, "0/3 Halted")
+
+
 def test_a_place_is_not_given_away_because_the_cache_lacks_the_record_of_its_site(fleet: Fleet) -> None:
     fleet.ship("hang")
     fleet.pass_time(5)
