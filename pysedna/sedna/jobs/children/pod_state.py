@@ -142,7 +142,9 @@ def lingering_message(pod: Object) -> str:
         advice = f"kubectl delete pod {pod.name} --force, which discards its logs but does not stop its containers"
         return f"pod {pod.name} is stopping{where} (if that node is lost: {advice})"
     owner = pod.controller
-    left = f"replicaset {owner.name}" if owner is not None and owner.kind == "ReplicaSet" else f"pod {pod.name}"
+    left = f"pod {pod.name}"
+    if owner is not None and owner.kind == "ReplicaSet":
+        left = f"replicaset {owner.name}, or delete the Deployment if the ReplicaSet still has one"
     return (
         f"pod {pod.name} is still running{where} (if nothing else deletes it: kubectl delete {left}; its work is lost)"
     )
