@@ -1,22 +1,25 @@
 """Measures work in function calls, which does not depend on the speed or the load of the machine."""
 
 import sys
+import threading
 from collections.abc import Callable
 from types import FrameType
 from typing import Any
 
 
 def count_calls(function: Callable[[], object]) -> int:
-    """Return how often `function` calls a function or resumes a generator, on this thread."""
+    """Return how often `function` calls a function or resumes a generator, on this thread or a new thread."""
     calls = 0
 
     def count(frame: FrameType, event: str, argument: Any) -> None:
         nonlocal calls
         calls += event in ("call", "c_call")
 
+    threading.setprofile(count)
     sys.setprofile(count)
     try:
         function()
     finally:
         sys.setprofile(None)
+        threading.setprofile(None)
     return calls

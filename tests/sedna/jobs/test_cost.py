@@ -8,11 +8,11 @@ import pytest
 
 from pysedna.sedna.edge.claims import Claims
 from pysedna.sedna.edge.objects import EdgeObject, Key
-from pysedna.sedna.jobs.federated_learning import setup
+from pysedna.sedna.jobs import federated_learning, object_tracking
 from pysedna.sedna.jobs.reconcile import record_store
 from pysedna.sedna.jobs.rollouts.records import read_site
 from pysedna.sedna.jobs.rollouts.waves import MAX_UNAVAILABLE
-from pysedna.testing import FakeClient, reconcile_once
+from pysedna.testing import FakeClient, FakeRecorder, reconcile_once
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.rollouts.fleet import Fleet
 from tests.support.calls import count_calls
@@ -33,7 +33,7 @@ def reconcile(trainers: int) -> Callable[[], object]:
         "spec": {"aggregationWorker": aggregator, "trainingWorkers": workers},
     }
     client = FakeClient(job, make.model("model"), make.dataset("data"))
-    once = partial(reconcile_once, setup, client, "ns/a")
+    once = partial(reconcile_once, federated_learning.setup, client, "ns/a")
     for _ in range(2):
         once()
     assert len(client.stored("v1", "Pod")) == trainers + 1
@@ -44,6 +44,41 @@ def reconcile(trainers: int) -> Callable[[], object]:
 def test_the_calls_grow_linearly(prepare: Callable[[int], Callable[[], object]], sizes: tuple[int, ...]) -> None:
     few, more, many = (count_calls(prepare(size)) for size in sizes)
     assert many - more <= 1.1 * (more - few)
+
+
+def calls_of_a_service(cameras: int) -> dict[str, int]:
+    """Return the calls of one reconcile for each of the states that a service with many workers goes through."""
+    kind, cluster, calls = (world.SEDNA, "ObjectTrackingService"), world.Cluster(), {}
+    manager = world.HandManager(cluster, [object_tracking.setup], recorder=FakeRecorder())
+
+    def measure(state: str) -> None:
+        cluster.patch(kind, "a", {"metadata": {"annotations": {"state": state}}})
+        manager.pull_all()
+        calls[state] = count_calls(partial(manager.run_due, within=1))
+
+    spec = partial(make.spec_of, kind[1], workers=cameras)
+    metadata = {"name": "a", "namespace": "ns"}
+    cluster.create({"apiVersion": kind[0], "kind": kind[1], "metadata": metadata, "spec": spec()})
+    measure("new")
+    while cluster.run_deployments() or cluster.run_kubelets():
+        pass
+    measure("running")
+    cluster.patch(kind, "a", {"spec": spec(value="edited")})
+    measure("edited")
+    measure("downloading")
+    for pod in cluster.all(world.POD):
+        cluster.delete(world.POD, pod["metadata"]["name"])
+    measure("stopping")
+    manager.clock.advance(60)
+    measure("lost")
+    return calls
+
+
+def test_the_calls_for_a_service_grow_linearly_with_its_workers() -> None:
+    calls_of_a_service(1)  # the first reconciles of a process import modules and fill caches
+    few, more, many = map(calls_of_a_service, (2, 10, 18))
+    growth = {state: (many[state] - more[state]) / (more[state] - few[state]) for state in few}
+    assert max(growth.values()) <= 1.02, growth
 
 
 def test_a_reconcile_of_a_model_does_not_decode_the_unchanged_records_of_its_sites(

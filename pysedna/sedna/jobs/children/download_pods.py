@@ -23,6 +23,7 @@ from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.workload import Workload, cache_user
 
+_INFIX = "-download-"
 WORKER_TYPE = "model-download"
 _INHERITED = (
     *("hostNetwork", "hostAliases", "dnsPolicy", "dnsConfig"),
@@ -55,7 +56,7 @@ def download_pod(
     pulls = [with_requests(each, requests) for each in _image_containers(spec, storage, checked)]
     mounted = [mount["name"] for container in (*downloads, *pulls) for mount in container.get("volumeMounts", ())]
     own_labels = {**(metadata.get("labels") or {}), **labels.selector(job, WORKER_TYPE)}
-    name = name_prefix(workload) + labels.spec_hash([workload.spec_hash, node, run])[:8]
+    name = workload.name + _INFIX + labels.spec_hash([workload.spec_hash, node, run])[:8]
     return {
         "apiVersion": "v1",
         "kind": "Pod",
@@ -98,9 +99,9 @@ def _needs_object(variable: Mapping[str, Any]) -> bool:
     return isinstance(source, Mapping) and bool(source.keys() & {"secretKeyRef", "configMapKeyRef"})
 
 
-def name_prefix(workload: Workload) -> str:
-    """Return how the names of a worker's download pods begin."""
-    return f"{workload.name}-download-"
+def workload_name_of(pod: Object) -> str:
+    """Return the name of the workload for which a download pod prepares a node."""
+    return pod.name.rpartition(_INFIX)[0]
 
 
 def node_constraints(pod_spec: Mapping[str, Any]) -> dict[str, Any]:

@@ -68,7 +68,8 @@ def deployments_of(workloads: Sequence[Workload], planned: ByName, observed: Obs
     for workload in workloads:
         found, manifest = live.get(workload.name), planned.get(workload.name)
         if found is not None:
-            desired[workload.name] = found if manifest is None else _updated(found, manifest, observed, job)
+            own = observed.pods_of(workload, job)
+            desired[workload.name] = found if manifest is None else _updated(found, manifest, own, job)
         elif manifest is not None and not has_obsolete and not old_pods(workload, observed, job):
             desired[workload.name] = manifest
         # A new template and its hold must be written together, or the Deployment would create a pod in between.
@@ -101,12 +102,12 @@ def pods_of_service(workloads: Sequence[Workload], planned: ByName, observed: Ob
     }
 
 
-def _updated(live: Object, manifest: Mapping[str, Any], observed: Observed, job: Job[Any]) -> Mapping[str, Any]:
+def _updated(live: Object, manifest: Mapping[str, Any], own_pods: Sequence[Object], job: Job[Any]) -> Mapping[str, Any]:
     """Return the updated Deployment. If the node has no room for the new pod, switch to the strategy Recreate."""
     updated = deployments.update(live, manifest, job.kind)
     if updated is not live or deployments.is_recreated(live):
         return updated
-    if not any(labels.spec_hash_of(pod, job.kind) == _hash(manifest, job) and lacks_room(pod) for pod in observed.pods):
+    if not any(labels.spec_hash_of(pod, job.kind) == _hash(manifest, job) and lacks_room(pod) for pod in own_pods):
         return live
     body = live.to_dict()
     return {**body, "spec": {**body["spec"], "strategy": {"type": "Recreate"}}}
@@ -124,9 +125,8 @@ def old_pods(workload: Workload, observed: Observed, job: Job[Any]) -> list[Obje
     """
     if workload.kind != DEPLOYMENT or workload.name in observed.of(DEPLOYMENT) or not workload.is_recreated(job):
         return []
-    found = [*observed.earlier, *(pod for pod in observed.pods if labels.ADOPTED not in pod.annotations)]
-    same = [pod for pod in found if labels.slot_of(pod.labels, job.kind) == workload.slot and may_run(pod)]
-    return [*same, *observed.lost_beside(workload, job)]
+    own = [pod for pod in observed.pods_of(workload, job) if labels.ADOPTED not in pod.annotations]
+    return [*filter(may_run, [*observed.earlier_of(workload, job), *own]), *observed.lost_beside(workload, job)]
 
 
 def children(planned: Children, observed: Observed, job: Job[Any]) -> dict[GroupVersionKind, ByName]:

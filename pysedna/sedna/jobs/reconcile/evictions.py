@@ -67,9 +67,10 @@ class Evictions:
 
     def after(self, pods: Sequence[Object], kind: str, now: float) -> Evictions:
         """Return the evictions, updated with the job's current pods. `kind` is the kind of the job."""
-        hashes: dict[Slot, set[str]] = {}
+        by_slot: dict[Slot, list[Object]] = {}
         for pod in pods:
-            hashes.setdefault(labels.slot_of(pod.labels, kind), set()).add(labels.spec_hash_of(pod, kind))
+            by_slot.setdefault(labels.slot_of(pod.labels, kind), []).append(pod)
+        hashes = {slot: {labels.spec_hash_of(pod, kind) for pod in own} for slot, own in by_slot.items()}
         latest = {
             slot: each
             for slot, each in self.latest.items()
@@ -86,7 +87,7 @@ class Evictions:
         for slot, pod in new.items():
             spec_hash = labels.spec_hash_of(pod, kind)
             last = latest[slot] if slot in latest and latest[slot].spec_hash == spec_hash else None
-            if (last is None or now >= last.seen + last.delay) and not _waits_for_predecessor(pod, pods, kind):
+            if (last is None or now >= last.seen + last.delay) and not _waits_for_predecessor(pod, by_slot[slot], kind):
                 latest[slot] = Eviction(last.count + 1 if last else 1, now, spec_hash, eviction_message(pod))
         return Evictions(now, latest, {pod.uid for pod in evicted})
 
@@ -113,13 +114,12 @@ class Evictions:
         return found if found is not None and found.spec_hash in (workload.spec_hash, "") else None
 
 
-def _waits_for_predecessor(pod: Object, pods: Sequence[Object], kind: str) -> bool:
+def _waits_for_predecessor(pod: Object, of_worker: Sequence[Object], kind: str) -> bool:
     """Return whether a node has rejected a pod because an older version of the worker occupies the room.
 
     The manager then stops the older version (see `desired_children`). A delay would leave the node without a worker.
     """
-    slot, spec_hash = labels.slot_of(pod.labels, kind), labels.spec_hash_of(pod, kind)
+    spec_hash = labels.spec_hash_of(pod, kind)
     return lacks_room(pod) and any(
-        labels.slot_of(other.labels, kind) == slot and labels.spec_hash_of(other, kind) != spec_hash
-        for other in filter(may_run, pods)
+        labels.spec_hash_of(other, kind) != spec_hash for other in filter(may_run, of_worker)
     )

@@ -23,8 +23,7 @@ def adjusted(deployment: Mapping[str, Any], workload: Workload, observed: Observ
     deployment = deployments.with_hold(deployment, _limit(deployment, workload, observed, job))
     # The Deployment controller does not notice that `pod_upkeep` has taken a lost pod out of the Deployment's selector.
     # A changed annotation makes the controller look at the pods again.
-    lost = [pod for pod in observed.lost if labels.slot_of(pod.labels, job.kind) == workload.slot]
-    released = ",".join(pod.name for pod in lost if labels.APP not in pod.labels)
+    released = ",".join(pod.name for pod in observed.lost_of(workload, job) if labels.APP not in pod.labels)
     return deployments.with_annotation(deployment, labels.LOST_PODS, released or None)
 
 

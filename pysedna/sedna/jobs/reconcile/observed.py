@@ -6,13 +6,14 @@ The objects that the deleted job has left behind are not counted as children of 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import Any
 
 from informers import GroupVersionKind, Object
 from informers.kinds import POD
 from pysedna.sedna.jobs.children import labels, problems
+from pysedna.sedna.jobs.children.download_pods import workload_name_of
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pinning import node_names
 from pysedna.sedna.jobs.children.pod_state import lingering_message, may_run, node_name
@@ -62,6 +63,7 @@ class Observed:
     warnings: Mapping[str, Problem] = field(default_factory=dict)
     records: Mapping[str, Object] = field(default_factory=dict)
     rollouts: Mapping[str, Rollout] = field(default_factory=dict)
+    _indexes: dict[str, _PodIndex] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     def of(self, kind: GroupVersionKind) -> Mapping[str, Object]:
         """Return the job's children of one kind, by name."""
@@ -72,7 +74,19 @@ class Observed:
         if workload.kind == POD:
             pod = self.of(POD).get(workload.name)
             return [pod] if pod is not None else []
-        return [pod for pod in self.pods if labels.slot_of(pod.labels, job.kind) == workload.slot]
+        return [*self._index(job).pods.get(workload.slot, ())]
+
+    def lost_of(self, workload: Workload, job: Job[Any]) -> list[Object]:
+        """Return the lost pods of one worker."""
+        return [*self._index(job).lost.get(workload.slot, ())]
+
+    def earlier_of(self, workload: Workload, job: Job[Any]) -> list[Object]:
+        """Return the pods that ran the same worker for an earlier job of the same name."""
+        return [*self._index(job).earlier.get(workload.slot, ())]
+
+    def download_pods_of(self, workload: Workload, job: Job[Any]) -> list[Object]:
+        """Return the download pods of one worker."""
+        return [*self._index(job).download_pods.get(workload.name, ())]
 
     def adopted_pods(self, workload: Workload, job: Job[Any]) -> list[Object]:
         """Return the pods without a Deployment that Sedna's Global Manager has started for a worker of a service."""
@@ -80,17 +94,46 @@ class Observed:
 
     def lost_beside(self, workload: Workload, job: Job[Any]) -> list[Object]:
         """Return the lost pods that block a worker, because they have its type and may still run on its node."""
-        return [pod for pod in self.lost if _is_beside(pod, workload, job)]
+        return [*self._index(job).lost_by_place.get((workload.worker.type, workload.node), ())]
 
     def stopping_beside(self, workload: Workload, job: Job[Any]) -> list[Object]:
         """Return the terminating pods, lost or not, that have the worker's type and may still run on its node."""
-        pods = (*self.lost, *(pod for pod in self.pods if pod.deletion_timestamp is not None))
-        return [pod for pod in pods if _is_beside(pod, workload, job)]
+        return [*self._index(job).stopping_by_place.get((workload.worker.type, workload.node), ())]
+
+    def _index(self, job: Job[Any]) -> _PodIndex:
+        if job.kind not in self._indexes:  # the names of the pods' labels depend on the kind of the job
+            self._indexes[job.kind] = _PodIndex(self, job.kind)
+        return self._indexes[job.kind]
 
 
-def _is_beside(pod: Object, workload: Workload, job: Job[Any]) -> bool:
-    has_its_type = labels.slot_of(pod.labels, job.kind)[0] == workload.worker.type
-    return has_its_type and workload.node in node_names(pod) and may_run(pod)
+class _PodIndex:
+    """The pods of a job in groups, so that the search for one worker's pods does not read the pods of all workers.
+
+    A *place* is a worker type together with a node on which a pod of that type may still run.
+    """
+
+    def __init__(self, observed: Observed, kind: str) -> None:
+        def slots(pod: Object) -> list[labels.Slot]:
+            return [labels.slot_of(pod.labels, kind)]
+
+        def places(pod: Object) -> list[tuple[str, str]]:
+            return [(labels.slot_of(pod.labels, kind)[0], node) for node in node_names(pod) if may_run(pod)]
+
+        stopping = [pod for pod in observed.pods if pod.deletion_timestamp is not None]
+        self.pods = _grouped(observed.pods, slots)
+        self.lost = _grouped(observed.lost, slots)
+        self.earlier = _grouped(observed.earlier, slots)
+        self.download_pods = _grouped(observed.download_pods.values(), lambda pod: [workload_name_of(pod)])
+        self.lost_by_place = _grouped(observed.lost, places)
+        self.stopping_by_place = _grouped([*observed.lost, *stopping], places)
+
+
+def _grouped(pods: Iterable[Object], keys: Callable[[Object], Iterable[Hashable]]) -> dict[Hashable, list[Object]]:
+    groups: dict[Hashable, list[Object]] = {}
+    for pod in pods:
+        for key in keys(pod):
+            groups.setdefault(key, []).append(pod)
+    return groups
 
 
 @dataclass(frozen=True, slots=True)

@@ -95,8 +95,29 @@ class _Result(NamedTuple):
 
 
 def _sites(snapshot: JobSnapshot) -> list[_SiteView]:
-    is_service = snapshot.workload_kind == DEPLOYMENT
-    return [_SiteView(each, snapshot) for each in snapshot.workloads if is_service or each.worker.serves]
+    is_service, renumbered = snapshot.workload_kind == DEPLOYMENT, _renumbered(snapshot)
+    serving = [each for each in snapshot.workloads if is_service or each.worker.serves]
+    return [_SiteView(each, snapshot, is_renumbered=each.name in renumbered) for each in serving]
+
+
+def _renumbered(snapshot: JobSnapshot) -> set[str]:
+    """Return the names of the Deployments whose workers belong to another entry of the job's list of workers by now.
+
+    When a user removes an entry, the later entries move up. The old worker is then no predecessor of the new worker,
+    and keeping it or going back to it would leave two workers at the same camera.
+    """
+    live, kind = snapshot.observed.of(DEPLOYMENT), snapshot.job.kind
+    listed = [each for each in snapshot.workloads if each.worker.index is not None and each.name in live]
+    edited = [each for each in listed if each.spec_hash != deployments.template_hash(live[each.name], kind)]
+    new_hashes = {(each.worker.type, each.spec_hash) for each in edited}
+    new_nodes = {(each.worker.type, each.node) for each in listed if each.node not in ("", _node_of(live[each.name]))}
+
+    def has_moved(given: Workload) -> bool:
+        spec_hash, node = worker_health.live_hash(given, snapshot), _node_of(live[given.name])
+        loses_node = node != given.node and (given.worker.type, node) in new_nodes
+        return spec_hash != given.spec_hash and (loses_node or (given.worker.type, spec_hash) in new_hashes)
+
+    return {each.name for each in listed if has_moved(each)}
 
 
 def _with_results(snapshot: JobSnapshot, results: list[_Result], retry_after: float | None = None) -> JobSnapshot:
@@ -117,7 +138,7 @@ def _with_results(snapshot: JobSnapshot, results: list[_Result], retry_after: fl
 class _SiteView:
     """One worker in one reconcile: its workload for the current spec, its stored record, and its Model's rollout."""
 
-    def __init__(self, given: Workload, snapshot: JobSnapshot) -> None:
+    def __init__(self, given: Workload, snapshot: JobSnapshot, *, is_renumbered: bool) -> None:
         job, observed, worker = snapshot.job, snapshot.observed, given.worker
         self._given, self._snapshot = given, snapshot
         # An adopted pod can stand in for the Deployment of a service, but only a Deployment can succeed that pod.
@@ -129,7 +150,7 @@ class _SiteView:
         self._stored = observed.records.get(self._name)
         self._saved: Mapping[str, Any] | None = read_template(self._stored)
         site = read_site(self._stored) or Site(kind=job.kind, name=job.name, worker=worker.type)
-        if self._is_renumbered():
+        if is_renumbered:
             self._live, self._saved, site = None, None, msgspec.structs.replace(site, trial=None, failure=None)
         good = site.good if self._saved is not None else None
         self._site = msgspec.structs.replace(site, model=worker.model, node=given.node, good=good)
@@ -206,25 +227,6 @@ class _SiteView:
             return Preparation(problem=Problem(problem.reason, _shown(problem.message)))
         found = preparation.prepare(successor, self._snapshot, dry_run, run=site.checks, check=check)
         return replace(found, problem=found.problem and Problem(found.problem.reason, _shown(found.problem.message)))
-
-    def _is_renumbered(self) -> bool:
-        """Return whether the live worker belongs to another entry of the job's list of workers by now.
-
-        When a user removes an entry, the later entries move up. The old worker is then no predecessor of the new
-        worker, and keeping it or going back to it would leave two workers at the same camera.
-        """
-        given, live = self._given, self._snapshot.observed.of(DEPLOYMENT)
-        if given.worker.index is None or self._deployment is None or self._live == given.spec_hash:
-            return False
-
-        def has_moved_here(other: Workload) -> bool:
-            if other.name not in live or other.worker.type != given.worker.type:
-                return False
-            had = deployments.template_hash(live[other.name], self._snapshot.job.kind), _node_of(live[other.name])
-            takes_node = _node_of(live[given.name]) == other.node not in ("", given.node, had[1])
-            return takes_node or self._live == other.spec_hash != had[0]
-
-        return any(map(has_moved_here, self._snapshot.workloads))
 
     def _worker(self) -> rules.Worker:
         site, live = self._site, self._live
@@ -317,7 +319,7 @@ class _SiteView:
 
 
 def _node_of(deployment: Object) -> str:
-    return pinned_node(deployment.to_dict()["spec"]["template"]["spec"])
+    return pinned_node(deployment["spec"]["template"]["spec"])
 
 
 def _shown(message: str) -> str:

@@ -16,7 +16,6 @@ from informers.kinds import DEPLOYMENT, POD
 from informers.objects import failure_message
 from pysedna.controller import is_paused
 from pysedna.sedna.jobs.children import deployments, labels
-from pysedna.sedna.jobs.children.download_pods import name_prefix
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
     is_active,
@@ -136,14 +135,14 @@ def _is_idle(deployment: Object) -> bool:
 
 
 def _is_offline(workload: Workload, pods: Sequence[Object], snapshot: JobSnapshot, patience: float) -> bool:
-    observed, kind = snapshot.observed, snapshot.job.kind
-    downloads = [pod for name, pod in observed.download_pods.items() if name.startswith(name_prefix(workload))]
+    observed, job = snapshot.observed, snapshot.job
+    downloads = observed.download_pods_of(workload, job)
     active = [*filter(is_active, pods)]
     silent = {node_name(pod) for pod in active if is_cut_off(pod)}
     silent |= {node_name(pod) for pod in (*active, *downloads) if observed.unaccepted.get(pod.uid, -1.0) >= patience}
     if nodes := {node_name(pod) for pod in active} - {""}:
         return nodes <= silent
-    return any(labels.slot_of(pod.labels, kind) == workload.slot and may_run(pod) for pod in observed.lost)
+    return any(map(may_run, observed.lost_of(workload, job)))
 
 
 def _has_probes(pod: Object) -> bool:
