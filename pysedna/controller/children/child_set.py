@@ -213,15 +213,16 @@ class ChildSet:
         """
 
         def is_kept(child: Stored) -> bool:
-            declared = self._declared.get(child.id)
-            return (child.retention if declared is None else plan.retention_of(declared, child.obj)) is Retention.KEEP
+            owns, annotations = child.owns, self._finding(child.obj).keep_annotations
+            if (declared := self._declared.get(child.id)) is not None:
+                owns, annotations = declared.owns, annotations | declared.manifest["metadata"].get("annotations", {})
+            return retention.retention(child.id, owns, annotations) is Retention.KEEP
 
         if self._progress is Progress.CONVERGED:
             return True
         owner, has_released_all = self.owner.latest, True
         stored = self._engine.kinds.stored(owner, may_miss=True)
-        ours = [child for child in stored if retention.is_deletable(child.obj, owner)]
-        for child in retention.with_namespaces([*filter(is_kept, stored)], ours):
+        for child in retention.with_namespaces([*filter(is_kept, stored)], stored):
             if owner.is_referenced_by(child.obj) and retention.is_deletable(child.obj, owner):
                 client = ChildClient(self.owner, self._client.memory, self._attempt.client_for(_RELEASE_SECONDS))
                 try:
@@ -420,7 +421,7 @@ class ChildSet:
             if outcome.stored is not None and plan.is_held_back(self.owner.latest, child, outcome.stored):
                 outcome.waiting = "it is paused, so its manifest has not been applied"
             if outcome.error is not None or outcome.waiting:
-                outcome.stored = self._if_listed(outcome.stored)
+                outcome.stored = self._if_listed(outcome.stored, child.owns)
                 self._note_unwritten([outcome])
             elif outcome.stored is None:
                 outcome.stored = self._rules[child.id[:2]].stand_in(child)
@@ -429,7 +430,7 @@ class ChildSet:
 
     def _postpone(self, stage: _Stage, reason: str) -> None:
         for child in stage.to_compare:
-            self.outcomes[child.id].stored = self._if_listed(self._cached(child))
+            self.outcomes[child.id].stored = self._if_listed(self._cached(child), child.owns)
         for outcome in stage.outcomes:
             outcome.waiting = reason
         self._note_unwritten(stage.outcomes)
@@ -449,10 +450,12 @@ class ChildSet:
             found.other_inputs = self._rules[child.id[:2]].other_inputs(child.id)
             self._findings.by_manifest[self._fingerprints[child.id]] = found
 
-    def _if_listed(self, stored: Object | None) -> Object | None:
-        return (
-            stored if stored is not None and tracking.relation(stored, self.owner.latest) in tracking.LISTED else None
-        )
+    def _if_listed(self, stored: Object | None, owns: Owns) -> Object | None:
+        if stored is None:
+            return None
+        if owns.is_partial:  # a finding would keep the whole object in memory
+            return stored if tracking.relation(stored, self.owner.latest) in tracking.LISTED else None
+        return stored if self._finding(stored).is_listed else None
 
     def _cached(self, child: Desired) -> Object | None:
         """Return the last known state of a child.

@@ -22,6 +22,7 @@ from informers import Object
 from pysedna.controller.children import tracking
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.readiness import Readiness, readiness
+from pysedna.controller.children.retention import keep_annotations
 from pysedna.controller.children.tracking import ChildId, Owner
 
 
@@ -35,6 +36,8 @@ class Finding:
     """Whether the child belongs to the owner, see `tracking.LISTED`."""
     is_paused: bool
     readiness: Readiness
+    keep_annotations: dict[str, str]
+    """The annotations that decide whether the child may be deleted, see `retention.retention`."""
     other_inputs: object = None
     """The result of `KindRules.other_inputs` at the time when the child was found to be up to date."""
 
@@ -54,7 +57,8 @@ class Findings:
         found = self.by_uid.get(child.uid) or earlier.by_uid.get(child.uid)
         if found is None or found.obj is not child:
             is_listed = tracking.relation(child, owner) in tracking.LISTED
-            found = Finding(child, ChildId.of(child), is_listed, is_paused(child), readiness(child))
+            keep = keep_annotations(child)
+            found = Finding(child, ChildId.of(child), is_listed, is_paused(child), readiness(child), keep)
         self.by_uid[child.uid] = found
         return found
 

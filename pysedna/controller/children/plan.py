@@ -10,7 +10,7 @@ restart.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Literal
 
@@ -22,7 +22,7 @@ from pysedna.controller.children.obstacles import is_quota_used_up
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.rejections import InvalidChange
 from pysedna.controller.children.replacement import Replacement
-from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
+from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, keep_annotations, retention
 from pysedna.controller.children.tracking import Owner, Relation
 from pysedna.controller.errors import OwnershipConflict
 
@@ -411,8 +411,7 @@ def retention_of(desired: Desired, stored: Object | None) -> Retention:
 
     If both the manifest and the stored child have an annotation such as pysedna.io/keep, the manifest's value is used.
     """
-    present: Mapping[str, str] = {} if stored is None else stored.annotations
-    annotations = {name: present[name] for name in KEEP_ANNOTATIONS if name in present}
+    annotations = {} if stored is None else keep_annotations(stored)
     return retention(desired.id, desired.owns, annotations | desired.manifest["metadata"].get("annotations", {}))
 
 

@@ -63,6 +63,12 @@ def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Ret
     return Retention.PRUNE if prune else Retention.WITH_OWNER
 
 
+def keep_annotations(child: Object) -> dict[str, str]:
+    """Return the annotations of a child that the function `retention` reads."""
+    present = child.annotations
+    return {name: present[name] for name in KEEP_ANNOTATIONS if name in present}
+
+
 def _holds_data(child: ChildId, owns: Owns) -> bool:
     return child[:2] in DATA or (child[:2] == ("", "Secret") and not owns.update)
 

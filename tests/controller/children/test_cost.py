@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
+from itertools import product
 from typing import Any
 from unittest.mock import Mock
 
@@ -72,16 +74,28 @@ def manifests(kind: tuple[str, str], count: int, prefix: str = "") -> list[Json]
     return [child(kind, f"{prefix}c{number}", **CONTENT[kind]) for number in range(count)]
 
 
-@pytest.mark.parametrize("kind", CONTENT, ids=str)
-@pytest.mark.parametrize("passes_back", [False, True], ids=["manifests", "passed back"])
+LATER_FUNCTIONS: dict[str, Callable[[tuple[str, str], Context], object]] = {
+    "manifests": lambda kind, context: context.apply_children(manifests(kind, 3)),
+    "passed back": lambda kind, context: context.apply_children(context.children(kind)),
+    "no pruning": lambda kind, context: context.apply_children(manifests(kind, 3), prune=False),
+    "early return": lambda kind, context: None,
+    "edits that wait for a stage": lambda kind, context: context.apply_children(
+        manifests(POD, 1, "unready-"),
+        [each | {"metadata": each["metadata"] | {"labels": {"new": "true"}}} for each in manifests(kind, 3)],
+    ),
+}
+# The message of an owner that is not ready is searched for the values of Secrets, so these values have to be decoded.
+SCENES = [each for each in product(CONTENT, LATER_FUNCTIONS) if each != (SECRET, "edits that wait for a stage")]
+
+
+@pytest.mark.parametrize(("kind", "later"), SCENES, ids=str)
 def test_only_the_changed_child_is_decoded(
-    operator: Operator, kind: tuple[str, str], passes_back: bool, monkeypatch: pytest.MonkeyPatch
+    operator: Operator, kind: tuple[str, str], later: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     operator.desire(kind, 3)
     operator.settle()
-    if passes_back:
-        operator.function = lambda context: context.apply_children(context.children(kind))
-        operator.settle()
+    operator.function = partial(LATER_FUNCTIONS[later], kind)
+    operator.settle()
     operator.client.resource(kind).patch("default/c0", {"metadata": {"labels": {"seen": "true"}}})
     operator.deliver()
     decoded = set()
