@@ -298,8 +298,9 @@ class Delivery:
         """Start the thread that delivers events."""
         with self._condition:
             if self._thread is None and not self._stop_reason:
-                self._thread = _HandlerThread(target=self._run, name=f"handler {self.name}", daemon=True)
-                self._thread.start()
+                thread = _HandlerThread(target=self._run, name=f"handler {self.name}", daemon=True)
+                thread.start()  # raises if the process may have no more threads, and then there is nothing to join
+                self._thread = thread
 
     def step(self) -> None:
         """Deliver the pending events on the calling thread. Use this method instead of `start`."""

@@ -284,9 +284,9 @@ class SharedInformer:
             delivery.offer(Batch(present))
             if self._synced:
                 delivery.mark_synced()
-            self._deliveries.append(delivery)
             if self._running:
                 delivery.start()
+            self._deliveries.append(delivery)
             self._schedule_resync(delivery)
         if delivery.resync:
             # Wake the thread that waits on the delta queue, so that it takes the new handler's resync time into account

@@ -201,7 +201,7 @@ class Controller:
         (own, informer), *rest = self.sources
         others = [source for source in rest if not source[0].observers]
         other_watches = OtherWatches(self._needs_other_watches, partial(self._register_changes, others), self._now)
-        own = replace(own, observers=[lambda event: other_watches.wake(), *own.observers])
+        own = replace(own, observers=[lambda event: self._wake(other_watches), *own.observers])
         first = [(own, informer), *(source for source in rest if source[0].observers)]
         registrations: list[Registration] = []
         loading: list[Registration] = []
@@ -248,6 +248,13 @@ class Controller:
             self.queue.shut_down()
             for worker in workers:
                 worker.join()
+
+    def _wake(self, other_watches: OtherWatches) -> None:
+        """Turn the other watches on. If that fails, end the controller, because the controller would miss events."""
+        try:
+            other_watches.wake()
+        except RuntimeError as error:  # the process may have no more threads
+            self._fatal = error
 
     def _needs_other_watches(self) -> bool:
         informer = self.cache.informer

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import threading
 from queue import SimpleQueue
 from typing import Any
 
+import pytest
+
 from informers import Json, ObjectKey
-from pysedna.controller import Context, Controller, Manager, Watch
+from pysedna.controller import Context, Controller, Manager, RunnableFailed, Watch
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, MAP
 from tests.support.managers import RunManager
@@ -39,6 +42,26 @@ def test_other_kinds_are_handled_only_from_the_first_object_until_long_after_the
         while seen.get(timeout=TIMEOUT) != {"a": value}:
             pass
         client.resource(APP).delete(KEY)
+
+
+def test_the_manager_ends_if_it_cannot_start_the_handlers_for_the_first_object(
+    run: RunManager, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client, start, failure = FakeClient(kinds=[APP]), threading.Thread.start, RuntimeError("can't start new thread")
+
+    def start_no_handler_of_maps(thread: threading.Thread) -> None:
+        if thread.name.startswith("handler") and "ConfigMap" in thread.name:
+            raise failure
+        start(thread)
+
+    manager = Manager(client, name="test", http=None)
+    controller = manager.reconciler(APP, lambda app, context: None, watches=[Watch(MAP, lambda obj: [obj.key])])
+    running = run(manager)
+    eventually(lambda: any(each.name == f"{controller.name}-worker-0" for each in threading.enumerate()))
+    monkeypatch.setattr(threading.Thread, "start", start_no_handler_of_maps)
+    client.resource(APP).create(NAMED)
+    assert isinstance(error := running.wait(), RunnableFailed)
+    assert (error.__cause__, handlers(controller, 1)) == (failure, [])
 
 
 def test_a_plain_controller_gets_keys_without_objects_even_if_an_earlier_watch_fails(run: RunManager) -> None:
