@@ -6,6 +6,7 @@ other frames: the library itself is then the place to look at.
 
 from __future__ import annotations
 
+import gc
 import inspect
 import sys
 import traceback
@@ -43,9 +44,17 @@ def _thread_frames(thread: int) -> list[FrameType]:
 
 
 def _awaited_frames(awaitable: object) -> Iterator[FrameType]:
-    while (frame := getattr(awaitable, "cr_frame", None)) is not None:
-        yield frame
-        awaitable = getattr(awaitable, "cr_await", None)
+    while True:
+        if inspect.iscoroutine(awaitable):
+            frame, awaitable = awaitable.cr_frame, awaitable.cr_await
+        # `async for` and `asynccontextmanager` await one step of a generator. No attribute of that step leads to the
+        # generator, so ask the garbage collector.
+        elif generator := next(filter(inspect.isasyncgen, gc.get_referents(awaitable)), None):
+            frame, awaitable = generator.ag_frame, generator.ag_await
+        else:
+            return
+        if frame is not None:
+            yield frame
 
 
 def _is_users(frame: FrameType) -> bool:

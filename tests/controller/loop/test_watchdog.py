@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 import re
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager
 from typing import Any
 
 import pytest
@@ -21,7 +22,7 @@ from workqueue.testing import FakeClock
 
 
 class Outside:
-    """A system that does not answer, and three ways to wait for it."""
+    """A system that does not answer, and several ways to wait for it."""
 
     def __init__(self) -> None:
         self.asked, self.answer = threading.Event(), threading.Event()
@@ -39,6 +40,15 @@ class Outside:
     async def awaits(self, key: ObjectKey, context: Context) -> None:
         await self.call_async()
 
+    @asynccontextmanager
+    async def connect(self) -> AsyncIterator[None]:
+        await self.call_async()
+        yield
+
+    async def enters(self, key: ObjectKey, context: Context) -> None:
+        async with self.connect():
+            pass
+
     async def blocks_the_loop(self, key: ObjectKey, context: Context) -> None:
         self.call()
 
@@ -51,7 +61,16 @@ def outside(run: RunManager) -> Iterator[Outside]:
 
 
 @pytest.mark.parametrize("register", [Manager.controller, Manager.reconciler])
-@pytest.mark.parametrize("stack", [["blocks", "call"], ["awaits", "call_async"], ["blocks_the_loop", "call"]], ids=str)
+@pytest.mark.parametrize(
+    "stack",
+    [
+        ["blocks", "call"],
+        ["awaits", "call_async"],
+        ["blocks_the_loop", "call"],
+        ["enters", "__aenter__", "connect", "call_async"],
+    ],
+    ids=str,
+)
 def test_the_log_shows_where_a_reconcile_hangs(
     register: Callable[..., Any], stack: list[str], outside: Outside, run: RunManager, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -60,13 +79,13 @@ def test_the_log_shows_where_a_reconcile_hangs(
     register(manager, name="maps", kind=("v1", "ConfigMap"), reconcile=getattr(outside, stack[0]), workers=1)
     run(manager)
     assert outside.asked.wait(TIMEOUT)
-    if stack[0] == "awaits":  # when the loop runs another coroutine, the reconcile is suspended
+    if stack[-1] == "call_async":  # when the loop runs another coroutine, the reconcile is suspended
         manager.runtime.loop().run(asyncio.sleep(0), Attempt(manager.client))
     clock.advance(60)
     eventually(lambda: "has not returned" in caplog.text)
     [message] = [each for each in caplog.messages if "has not returned" in each]
     assert message.startswith("maps ns/one: reconcile has not returned after 60 s, and 0 of 1 workers are free")
-    assert re.findall(r", in (\w+)\n", message)[:2] == stack
+    assert re.findall(r", in (\w+)\n", message)[: len(stack)] == stack
 
 
 @pytest.mark.parametrize(("timeout", "expected"), [(None, [60, 660, 1260]), (5, [60, 660, 1260]), (900, [900])])
