@@ -15,7 +15,7 @@ from contextlib import AbstractAsyncContextManager, contextmanager, suppress
 from typing import Any, TypeVar
 
 from leaderelection import NotLeading
-from pysedna.controller.errors import Cancelled, ControllerError
+from pysedna.controller.errors import Cancelled, ControllerError, TemporaryError
 from pysedna.controller.loop.attempt import Attempt
 
 T = TypeVar("T")
@@ -177,6 +177,10 @@ async def _supervise(awaitable: Awaitable[object], attempt: Attempt) -> object:
         return await awaitable
     except asyncio.CancelledError as error:
         raise reason or RuntimeError(_CANCELLED_BY_OTHERS) from error
+    except ExceptionGroup as group:  # a TaskGroup wraps the errors of its tasks, even if all of them are expected
+        if all(isinstance(error, TemporaryError) for error in group.exceptions):
+            raise group.exceptions[0] from None
+        raise
     except (SystemExit, KeyboardInterrupt) as error:
         raise _Exit(error) from None
     finally:
