@@ -19,6 +19,13 @@ SECRET = ("v1", "Secret")
 # These keys of a Secret say where to connect, and as whom. An error is of little use without their values.
 _PUBLIC_KEYS = frozenset({"host", "port", "username", "database"})
 _USERINFO = re.compile(r"(?:[\w+.-]+://|(?=[^@]*:))(.*)@", re.DOTALL)  # without a scheme, "a@b" is a user name
+# These patterns find the credentials inside a value: a URL's password, a URL's query, and the password in a connection
+# string. A client may quote such a part without the rest of the value.
+_CREDENTIALS = (
+    re.compile(r"\A[\w+.:-]{1,40}://[^:]*+:(.*)@"),
+    re.compile(r"\A[^\s?]*+\?(\S+)"),
+    re.compile(r"(?i)\bpassword ?= ?('[^']*'|[^\s;&]+)"),
+)
 _LIMIT = 10_000
 _BODIES = 16  # how many response bodies are collected before they are decoded
 
@@ -105,6 +112,8 @@ def _spellings(secret: Mapping[str, Any]) -> Iterator[_Value]:
     entries += [(key, base64.b64decode(text)) for key, text in (secret.get("data") or {}).items()]
     for key, value in entries:
         text, encoded = value.decode(errors="replace").strip(), base64.b64encode(value).decode()
+        credentials = [match[1] for pattern in _CREDENTIALS if (match := pattern.search(text))]
+        yield from map(_Value, (*credentials, *map(unquote, credentials)))
         if key not in _PUBLIC_KEYS:
             # Yield each line of a multi-line value separately, because an error message may not contain the value
             # verbatim. For example, a template may have indented the lines, or a parser may quote only one line.
@@ -113,4 +122,4 @@ def _spellings(secret: Mapping[str, Any]) -> Iterator[_Value]:
             parts = (userinfo[1], *userinfo[1].split(":", 1))  # either the user or the password may be a token
             yield from map(_Value, (*parts, *map(unquote, parts), encoded))
         else:
-            yield _Value(text, is_public=True)
+            yield _Value(encoded) if credentials else _Value(text, is_public=True)

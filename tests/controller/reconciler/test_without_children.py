@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import traceback
 import uuid
@@ -85,6 +86,18 @@ def test_the_success_of_another_reconciler_does_not_overrule_the_function(client
             assert (ready.status, ready.reason) == ("False", "Creating")
 
 
+def test_temporary_errors_of_a_task_group_are_a_temporary_error(client: FakeClient) -> None:
+    async def call() -> None:
+        raise TemporaryError("down")
+
+    async def reconcile(bucket: Bucket, context: Context) -> None:
+        async with asyncio.TaskGroup() as group:
+            group.create_task(call())
+            group.create_task(call())
+
+    assert ready_after(client, reconcile) == ("False", "ReconcileFailed", "down")
+
+
 def test_a_new_request_id_does_not_make_a_failure_new(client: FakeClient, caplog: pytest.LogCaptureFixture) -> None:
     def reconcile(bucket: Bucket, context: Context) -> None:
         raise TemporaryError(f"request {uuid.uuid4()} has failed")
@@ -109,6 +122,9 @@ def test_a_new_request_id_does_not_make_a_failure_new(client: FakeClient, caplog
         ({"host": "admin:s3cr3t-x@db"}, "no route to admin:s3cr3t-x@db", "no route to [redacted]@db"),
         ({"database": "postgres://app:s3cr3t x@db/orders"}, "bad password s3cr3t x", "bad password [redacted]"),
         ({"host": "https://app:s3cr3t-x@db/a"}, "GET https://app:s3cr3t-x@db/a", "GET https://[redacted]@db/a"),
+        ({"host": "db:8086/write?u=a&p=s3cr3t-x"}, "db:8086/write?u=a&p=s3cr3t-x", "db:8086/write?[redacted]"),
+        ({"database": "user=a password=s3cr3t-x"}, "user=a password=s3cr3t-x", "user=a password=[redacted]"),
+        ({"uri": "pg://orders:100%safe@db", "username": "orders"}, "orders: bad 100%safe", "orders: bad [redacted]"),
     ],
 )
 def test_an_error_keeps_host_port_username_and_database_and_no_other_value_of_a_secret(
