@@ -99,6 +99,7 @@ async def connect(context: Context) -> AsyncIterator[Connection]:
             sslmode=os.environ.get("PGSSLMODE", "verify-full"),
             client_encoding="utf8",
             connect_timeout=10,
+            options="-c lock_timeout=1s",  # otherwise a user's open transaction could occupy a worker
             autocommit=True,
         ) as connection:
             yield connection
@@ -115,13 +116,13 @@ def comment_for(key: ObjectKey) -> str:
     return f"managed by the Kubernetes object {key}"
 
 
-def oid_for(key: ObjectKey) -> int:
-    """Return the mark of a database, which is its ID. OIDs below 16384 are reserved.
+def marker_for(key: ObjectKey) -> str:
+    """Return the name of the role that marks a database. The database is created with the ID (OID) of that role.
 
     A comment would not do. The database's owner can change the comment, and a crash could come between CREATE DATABASE
-    and COMMENT, because the two statements cannot share a transaction.
+    and COMMENT, because the two statements cannot share a transaction. The name has a space, unlike any PostgresRole.
     """
-    return 16384 + int.from_bytes(hashlib.sha256(str(key).encode()).digest()) % 2_000_000_000
+    return f"marker {hashlib.sha256(str(key).encode()).hexdigest()[:56]}"
 
 
 def not_ours(what: str) -> TemporaryError:
@@ -129,6 +130,7 @@ def not_ours(what: str) -> TemporaryError:
 
 
 class StoredRole(msgspec.Struct):
+    oid: int
     comment: str | None
     can_login: bool
     connection_limit: int
@@ -136,18 +138,19 @@ class StoredRole(msgspec.Struct):
 
 
 class StoredDatabase(msgspec.Struct):
-    oid: int
+    marker: str
+    """The role that has the same OID as the database."""
     owner: str
 
 
 async def find_role(connection: Connection, name: str) -> StoredRole | None:
-    columns = "shobj_description(oid, 'pg_authid'), rolcanlogin, rolconnlimit, rolpassword"
+    columns = "oid, shobj_description(oid, 'pg_authid'), rolcanlogin, rolconnlimit, rolpassword"
     row = await (await connection.execute(f"SELECT {columns} FROM pg_authid WHERE rolname = %s", [name])).fetchone()
     return StoredRole(*row) if row else None
 
 
 async def find_database(connection: Connection, name: str) -> StoredDatabase | None:
-    columns = "oid, pg_get_userbyid(datdba)"
+    columns = "pg_get_userbyid(oid), pg_get_userbyid(datdba)"
     row = await (await connection.execute(f"SELECT {columns} FROM pg_database WHERE datname = %s", [name])).fetchone()
     return StoredDatabase(*row) if row else None
 
@@ -193,6 +196,12 @@ async def finalize_role(role: PostgresRole, context: Context) -> None:
 # Databases
 
 
+async def create_database(connection: Connection, key: ObjectKey) -> None:
+    while (marker := await find_role(connection, marker_for(key))) is None:
+        await connection.execute(SQL("CREATE ROLE {} NOLOGIN").format(Identifier(marker_for(key))))
+    await connection.execute(SQL("CREATE DATABASE {} OID {}").format(Identifier(key.name), marker.oid))
+
+
 async def reconcile_database(database: PostgresDatabase, context: Context) -> Result | None:
     if context.dry_run:
         return None
@@ -201,8 +210,8 @@ async def reconcile_database(database: PostgresDatabase, context: Context) -> Re
         if (role := await find_role(connection, owner.name)) is None or role.comment != comment_for(owner):
             raise TemporaryError(f"waiting for the PostgresRole {owner}", delay=RETRY_SECONDS)
         if (stored := await find_database(connection, database.name)) is None:
-            await connection.execute(SQL("CREATE DATABASE {} OID {}").format(name, oid_for(database.key)))
-        elif stored.oid != oid_for(database.key):
+            await create_database(connection, database.key)
+        elif stored.marker != marker_for(database.key):
             raise not_ours(f"database {database.name}")
         if stored is None or stored.owner != owner.name:
             await connection.execute(SQL("REVOKE ALL ON DATABASE {} FROM PUBLIC").format(name))  # keep other roles out
@@ -213,8 +222,9 @@ async def reconcile_database(database: PostgresDatabase, context: Context) -> Re
 
 async def finalize_database(database: PostgresDatabase, context: Context) -> None:
     async with connect(context) as connection:
-        if (stored := await find_database(connection, database.name)) and stored.oid == oid_for(database.key):
+        if (stored := await find_database(connection, database.name)) and stored.marker == marker_for(database.key):
             await connection.execute(SQL("DROP DATABASE {}").format(Identifier(database.name)))
+        await connection.execute(SQL("DROP ROLE IF EXISTS {}").format(Identifier(marker_for(database.key))))
 
 
 def setup(manager: Manager) -> None:

@@ -98,7 +98,7 @@ def is_ready(obj: PostgresRole | PostgresDatabase | None) -> bool:
 
 def reconcile(client: FakeClient, *keys: str) -> None:
     for key in keys:
-        kind = "postgresdatabase" if key == DATABASE else "postgresrole"
+        kind = "postgresdatabase" if key.endswith("/orders") else "postgresrole"
         reconcile_once(setup, client, key, name=f"test.{kind}.example.com")
 
 
@@ -180,6 +180,31 @@ def test_what_someone_else_has_created_is_neither_changed_nor_dropped(
     reconcile(client, key)
     assert client.resource(kind).list().items == []
     assert statement.split()[-1] in server.names()
+
+
+def test_an_object_in_another_namespace_cannot_drop_a_database(client: FakeClient, server: Server) -> None:
+    def create(kind: Any, namespace: str, name: str, **fields: object) -> None:
+        client.resource(kind).create({"metadata": {"name": name, "namespace": namespace}, **fields})
+
+    ours, theirs = "team-9588", "team-14803"  # a hash that fits into an OID could not tell their keys apart
+    create(SECRET, ours, "login", stringData={"password": PASSWORD})
+    create(PostgresRole, ours, "shop", spec={"passwordSecret": "login"})
+    for namespace in (ours, theirs):
+        create(PostgresDatabase, namespace, "orders", spec={"owner": "shop"})
+    with pytest.raises(TemporaryError, match=f"waiting for the PostgresRole {theirs}"):
+        reconcile(client, f"{ours}/shop", f"{ours}/orders", f"{theirs}/orders")
+    client.resource(PostgresDatabase).delete(f"{theirs}/orders")
+    reconcile(client, f"{theirs}/orders")
+    assert "orders" in server.names()
+
+
+def test_a_reconcile_does_not_keep_waiting_for_the_lock_of_a_user(client: FakeClient, server: Server) -> None:
+    reconcile(client, ROLE)
+    client.resource(PostgresRole).patch(ROLE, {"spec": {"connectionLimit": 7}})
+    with server.connect("shop", PASSWORD) as connection, connection.transaction():
+        connection.execute("ALTER ROLE shop PASSWORD 'other'")
+        with pytest.raises(TemporaryError, match="lock timeout"):
+            reconcile(client, ROLE)
 
 
 def test_a_database_waits_for_its_owner_and_keeps_other_roles_out(client: FakeClient, server: Server) -> None:
