@@ -10,6 +10,7 @@ from pysedna import Context, CustomResource, Manager, Object, Owns, Result, Stat
 
 POD, SERVICE = ("v1", "Pod"), ("v1", "Service")
 JOB, ROLE, RUN = "example.com/training-job", "example.com/role", "example.com/run"  # the labels of the pods
+RESULT = "example.com/result"  # an annotation of a finished job, because a restore from a backup loses the status
 PORT = 29500
 FINISHED = ("Succeeded", "Failed")
 Count = Annotated[int, msgspec.Meta(ge=0, le=2**31 - 1)]
@@ -32,6 +33,8 @@ class TrainingJobStatus(Status):
     phase: Literal["Pending", "Running", "Restarting", "Suspended", "Succeeded", "Failed"] = "Pending"
     message: str = ""
     retries: int = 0
+    succeeded: list[str] = msgspec.field(default_factory=list)
+    """The workers of the running training that have done their part. Their pods may be deleted."""
     completion_time: datetime | None = None
     workers: int = 0
     selector: str = ""
@@ -58,18 +61,22 @@ def run_of(job: TrainingJob) -> str:
     return f"retry-{job.status.retries}-with-{job.spec.workers}-workers"
 
 
+def name_of(job: TrainingJob, rank: int) -> str:
+    return f"{job.name}-worker-{rank - 1}" if rank else f"{job.name}-master"
+
+
 def pod_of(job: TrainingJob, rank: int) -> dict[str, Any]:
     template, role = to_json(job.spec.template), "worker" if rank else "master"
     metadata, spec = template.get("metadata", {}), template.get("spec", {})
     variables = {"MASTER_ADDR": job.name, "MASTER_PORT": PORT, "WORLD_SIZE": job.spec.workers + 1, "RANK": rank}
-    for container in spec.get("containers", ()):
+    for container in (*spec.get("initContainers", ()), *spec.get("containers", ())):
         own = [variable for variable in container.get("env", ()) if variable["name"] not in variables]
         container["env"] = [*({"name": name, "value": str(value)} for name, value in variables.items()), *own]
     return {
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {
-            "name": f"{job.name}-worker-{rank - 1}" if rank else f"{job.name}-master",
+            "name": name_of(job, rank),
             "labels": metadata.get("labels", {}) | {JOB: job.name, ROLE: role, RUN: run_of(job)},
             "annotations": metadata.get("annotations"),
         },
@@ -94,8 +101,15 @@ def advance(job: TrainingJob, pods: list[Object]) -> None:
     current = [pod for pod in pods if pod.labels.get(RUN) == run_of(job) and not pod.deletion_timestamp]
     failed = next((pod.name for pod in current if phase_of(pod) == "Failed"), None)
     waiting = next((f"{pod.name}: {state.message}" for pod in current if not (state := readiness(pod)).ready), "")
-    is_whole = len(current) == job.spec.workers + 1
-    if any(pod.labels.get(ROLE) == "master" and phase_of(pod) == "Succeeded" for pod in pods):
+    succeeded = {*status.succeeded, *(pod.name for pod in current if phase_of(pod) == "Succeeded")}
+    members = succeeded | {pod.name for pod in current}
+    is_whole = members == {name_of(job, rank) for rank in range(job.spec.workers + 1)}
+    if result := (job.metadata.annotations or {}).get(RESULT):
+        status.phase, status.message = (
+            "Succeeded" if result == "Succeeded" else "Failed",
+            f"see the annotation {RESULT}",
+        )
+    elif any(pod.labels.get(ROLE) == "master" and phase_of(pod) == "Succeeded" for pod in pods):
         status.phase, status.message = "Succeeded", ""
     elif failed and status.retries >= job.spec.backoff_limit:
         status.phase, status.message = "Failed", f"{failed} has failed, and no retry is left"
@@ -103,11 +117,12 @@ def advance(job: TrainingJob, pods: list[Object]) -> None:
         status.phase, status.message, status.retries = "Restarting", f"{failed} has failed", status.retries + 1
     elif job.spec.suspend:
         status.phase, status.message = "Suspended", ""
-    elif len(current) < len(pods) or (pods and status.phase != "Pending" and not is_whole):
+    elif any(pod.name not in members for pod in pods) or (pods and status.phase != "Pending" and not is_whole):
         status.phase, status.message = "Restarting", "waiting for the pods of the previous run to stop"
     else:
         has_started = is_whole and all(phase_of(pod) != "Pending" for pod in current)
         status.phase, status.message = "Running" if has_started else "Pending", waiting
+    status.succeeded = sorted(succeeded) if status.phase == "Running" else []
     if status.phase in FINISHED:
         status.completion_time = datetime.now(UTC).replace(microsecond=0)
 
@@ -124,14 +139,25 @@ def reconcile(job: TrainingJob, context: Context) -> Result | None:
     if (status.phase, status.retries) != before:
         context.save_status()  # store a decision before its evidence, such as a failed pod, is deleted
 
+    # A child from a backup has no owner. Such a child is deleted only after it has been passed, and so taken back.
     if status.phase in FINISHED:
-        context.apply_children(pod for pod in pods if phase_of(pod) in FINISHED)  # keep their logs, and stop the rest
+        record_result(job, context)
+        children = (*pods, *context.children(SERVICE))  # keep the logs of the finished pods, and stop the rest
+        context.apply_children(child for child in children if phase_of(child) in FINISHED or child.controller is None)
         return expire(job, context)
-    ranks = range(job.spec.workers + 1) if status.phase in ("Pending", "Running") else ()
-    # A pod from a backup has no owner. Such a pod is deleted only after it has been passed, and so taken back.
-    restored = [] if ranks else [pod for pod in pods if pod.controller is None]
-    context.apply_children([service_of(job)], [*(pod_of(job, rank) for rank in ranks), *restored])  # deletes the rest
+    if status.phase in ("Pending", "Running"):
+        succeeded = set(status.succeeded)
+        to_run = [pod_of(job, rank) for rank in range(job.spec.workers + 1) if name_of(job, rank) not in succeeded]
+        context.apply_children([service_of(job)], [*to_run, *(pod for pod in pods if pod.name in succeeded)])
+    else:
+        context.apply_children([service_of(job)], [pod for pod in pods if pod.controller is None])  # deletes the rest
     return None
+
+
+def record_result(job: TrainingJob, context: Context) -> None:
+    if RESULT not in (job.metadata.annotations or {}):
+        metadata = {"uid": job.metadata.uid, "annotations": {RESULT: job.status.phase}}
+        context.client.resource(TrainingJob).patch(job.key, {"metadata": metadata})
 
 
 def expire(job: TrainingJob, context: Context) -> Result | None:
@@ -148,4 +174,4 @@ def expire(job: TrainingJob, context: Context) -> Result | None:
 def setup(manager: Manager) -> None:
     # The spec of a pod cannot be changed. And a user's template may repeat a variable, which only strict=False accepts.
     manager.reconciler(TrainingJob, reconcile, owns=[Owns(POD, update=False, strict=False), SERVICE])
-    manager.permit(TrainingJob, "delete")
+    manager.permit(TrainingJob, "patch", "delete")

@@ -6,9 +6,9 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
-from controller import POD, TrainingJob, setup
+from controller import CRD, POD, SERVICE, TrainingJob, setup
 
-from pysedna.testing import FakeClient, assert_converges
+from pysedna.testing import FakeClient, assert_converges, reconcile_once
 
 KIND, KEY = ("example.com/v1", "TrainingJob"), "default/mnist"
 EXAMPLE_BUDGET, SCENARIO_BUDGET = (20_000, 20_000) if os.environ.get("ALL_FAULTS") else (1500, 400)
@@ -96,3 +96,30 @@ def test_a_job_follows_its_rules_despite_faults(steps: list[Step | timedelta]) -
 def test_a_running_job_survives_edits_and_faults() -> None:
     skip = [*NEVER_READY, *LATE_PODS, "edit:spec.template*"]  # a new template does not reach running pods
     assert_converges(setup, job(), invariant=runs_never_mix, skip=skip, budget=EXAMPLE_BUDGET)
+
+
+def play(*steps: Step) -> FakeClient:
+    """Start a job, and run the steps without faults."""
+    client = FakeClient(kinds=[CRD])
+    for step in (create(backoffLimit=0), end("master", "Running"), end("worker-0", "Running"), *steps):
+        step(client)
+        for _ in range(3):
+            reconcile_once(setup, client, KEY)
+    return client
+
+
+def test_the_master_keeps_running_if_a_worker_is_deleted_after_its_success() -> None:
+    play(end("worker-0", "Succeeded"), evict, has("Running", pods=1), edit(workers=2), has("Pending", pods=3))
+
+
+@pytest.mark.parametrize(("step", "phase"), [(SUCCEED, "Succeeded"), (FAIL, "Failed")])
+def test_a_finished_job_does_not_run_again_after_a_restore(step: Step, phase: str) -> None:
+    backup, restored = play(step), FakeClient(kinds=[CRD])
+    for obj in (*backup.stored(*KIND), *backup.stored(*POD), *play().stored(*SERVICE)):
+        saved = obj.to_dict()
+        metadata = {name: saved["metadata"].get(name) for name in ("name", "namespace", "labels", "annotations")}
+        restored.resource(obj.api_version, obj.kind).create({"metadata": metadata, "spec": saved["spec"]})
+    for _ in range(2):
+        reconcile_once(setup, restored, KEY)
+    has(phase, pods=0)(restored)
+    assert restored.stored(*SERVICE) == ()
