@@ -1,5 +1,6 @@
 """Measures work in function calls, which does not depend on the speed or the load of the machine."""
 
+import gc
 import sys
 import threading
 from collections.abc import Callable
@@ -15,6 +16,7 @@ def count_calls(function: Callable[[], object]) -> int:
         nonlocal calls
         calls += event in ("call", "c_call")
 
+    gc.disable()  # a collection would run the finalizers of objects from earlier tests
     threading.setprofile(count)
     sys.setprofile(count)
     try:
@@ -22,4 +24,5 @@ def count_calls(function: Callable[[], object]) -> int:
     finally:
         sys.setprofile(None)
         threading.setprofile(None)
+        gc.enable()
     return calls

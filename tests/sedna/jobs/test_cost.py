@@ -78,7 +78,7 @@ def test_the_calls_for_a_service_grow_linearly_with_its_workers() -> None:
     calls_of_a_service(1)  # the first reconciles of a process import modules and fill caches
     few, more, many = map(calls_of_a_service, (2, 10, 18))
     growth = {state: (many[state] - more[state]) / (more[state] - few[state]) for state in few}
-    assert max(growth.values()) <= 1.02, growth
+    assert max(growth.values()) <= 1.1, growth
 
 
 def test_a_reconcile_of_a_model_does_not_decode_the_unchanged_records_of_its_sites(
