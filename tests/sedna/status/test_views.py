@@ -103,7 +103,7 @@ def test_the_page_and_the_command_name_the_same_cause_until_it_is_gone(
 
     cluster.install_crds(crds())
     create(cluster, DATASET, JOB)
-    told = eventually(lambda: titles(found := state()) == [LACKING] and found["nodes"] and found)
+    told = eventually(lambda: titles(found := state()) == [LACKING] and found["nodes"] and found["events"] and found)
     assert [(node["name"], node["edge"], bool(node["link"])) for node in told["nodes"]] == [
         ("cloud", False, False),
         ("edge", True, True),
