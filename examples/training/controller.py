@@ -34,7 +34,7 @@ class TrainingJobStatus(Status):
     message: str = ""
     retries: int = 0
     succeeded: list[str] = msgspec.field(default_factory=list)
-    """The workers of the running training that have done their part. Their pods may be deleted."""
+    """The worker pods that have succeeded in the current run. Deleting such a pod does not restart the training."""
     completion_time: datetime | None = None
     workers: int = 0
     selector: str = ""
@@ -139,7 +139,8 @@ def reconcile(job: TrainingJob, context: Context) -> Result | None:
     if (status.phase, status.retries) != before:
         context.save_status()  # store a decision before its evidence, such as a failed pod, is deleted
 
-    # A child from a backup has no owner. Such a child is deleted only after it has been passed, and so taken back.
+    # A child from a backup has no owner, so the library would never delete it. Passing the child to `apply_children`
+    # makes the job its owner again, and a later reconcile can then delete the child.
     if status.phase in FINISHED:
         record_result(job, context)
         children = (*pods, *context.children(SERVICE))  # keep the logs of the finished pods, and stop the rest
