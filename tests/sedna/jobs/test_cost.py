@@ -2,18 +2,25 @@
 
 from collections.abc import Callable
 from functools import partial
+from typing import Any
 from unittest.mock import Mock
 
 import pytest
 
+from informers import Object
 from pysedna.sedna.edge.claims import Claims
 from pysedna.sedna.edge.objects import EdgeObject, Key
 from pysedna.sedna.jobs import federated_learning, object_tracking
+from pysedna.sedna.jobs.children.job import read_job
+from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.reconcile import record_store
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
+from pysedna.sedna.jobs.reconcile.takeover import take_over
 from pysedna.sedna.jobs.rollouts.records import read_site
 from pysedna.sedna.jobs.rollouts.waves import MAX_UNAVAILABLE
 from pysedna.testing import FakeClient, FakeRecorder, reconcile_once
 from tests.sedna.jobs import make, world
+from tests.sedna.jobs.kinds import JOB_KINDS
 from tests.sedna.jobs.rollouts.fleet import Fleet
 from tests.support.calls import count_calls
 
@@ -23,16 +30,19 @@ def claim(trainers: int) -> Callable[[], object]:
     return partial(Claims().claim, job.key, {f"edge-{number}": [job] for number in range(trainers)})
 
 
-def reconcile(trainers: int) -> Callable[[], object]:
+def federation(trainers: int) -> dict[str, Any]:
     workers = [{"dataset": {"name": "data"}, "template": make.template(node=f"edge-{n}")} for n in range(trainers)]
     aggregator = {"model": {"name": "model"}, "template": make.template(node="cloud")}
-    job = {
+    return {
         "apiVersion": "sedna.io/v1alpha1",
         "kind": "FederatedLearningJob",
         "metadata": {"name": "a", "namespace": "ns"},
         "spec": {"aggregationWorker": aggregator, "trainingWorkers": workers},
     }
-    client = FakeClient(job, make.model("model"), make.dataset("data"))
+
+
+def reconcile(trainers: int) -> Callable[[], object]:
+    client = FakeClient(federation(trainers), make.model("model"), make.dataset("data"))
     once = partial(reconcile_once, federated_learning.setup, client, "ns/a")
     for _ in range(2):
         once()
@@ -40,7 +50,20 @@ def reconcile(trainers: int) -> Callable[[], object]:
     return once
 
 
-@pytest.mark.parametrize(("prepare", "sizes"), [(claim, (10, 50, 90)), (reconcile, (2, 12, 22))])
+def takeover(trainers: int) -> Callable[[], object]:
+    kind, manifest, pods = JOB_KINDS["FederatedLearningJob"], federation(trainers), {}
+    for number, worker in enumerate(manifest["spec"]["trainingWorkers"]):
+        metadata = {"name": f"a-train-x{number}", "generateName": "a-train-"}
+        pods[metadata["name"]] = Object.from_dict({**worker["template"], "metadata": metadata})
+    job = read_job(Object.from_dict(manifest), kind.spec)
+    snapshot = JobSnapshot(job, make.workloads(kind, job), ResolvedReferences(), Observed({world.POD: pods}), now="")
+    assert [each.name for each in take_over(snapshot).workloads if each.worker.type == "train"] == [*pods]
+    return partial(take_over, snapshot)
+
+
+@pytest.mark.parametrize(
+    ("prepare", "sizes"), [(claim, (10, 50, 90)), (reconcile, (2, 12, 22)), (takeover, (2, 12, 22))]
+)
 def test_the_calls_grow_linearly(prepare: Callable[[int], Callable[[], object]], sizes: tuple[int, ...]) -> None:
     few, more, many = (count_calls(prepare(size)) for size in sizes)
     assert many - more <= 1.1 * (more - few)

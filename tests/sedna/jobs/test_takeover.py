@@ -302,6 +302,15 @@ def test_workers_of_an_earlier_spec_are_replaced(switch: Switch) -> None:
 
 
 @pytest.mark.parametrize("kind", [FEDERATED])
+def test_a_trainer_that_was_moved_under_sedna_makes_all_workers_outdated(switch: Switch) -> None:
+    trainers = switch.upstream.spec["trainingWorkers"]
+    trainers[0]["template"]["spec"]["nodeName"] = "elsewhere"
+    switch.cluster.patch((SEDNA, FEDERATED), "a", {"spec": {"trainingWorkers": trainers}})
+    switch.settle()
+    assert switch.pods().keys() == {"a-aggregation-0", "a-train-0", "a-train-1"}
+
+
+@pytest.mark.parametrize("kind", [FEDERATED])
 def test_no_new_worker_starts_until_all_adopted_workers_of_an_outdated_job_are_gone(switch: Switch) -> None:
     spec = switch.upstream.spec
     spec["trainingWorkers"][0] = make.spec_of(FEDERATED, workers=2, value="64")["trainingWorkers"][0]

@@ -15,7 +15,8 @@ worker, only the fields that the worker sets are compared.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -25,6 +26,7 @@ from informers.objects import exact_quantity, unix_time
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.inherited_models import changed_models, variables_of
 from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.pinning import node_names, pinned_node
 from pysedna.sedna.jobs.children.pod_state import is_active
 from pysedna.sedna.jobs.children.pods import with_defaults
 from pysedna.sedna.jobs.children.references import ResolvedReferences
@@ -114,27 +116,39 @@ def _match(
 
     Among equally similar pods, active pods are preferred, and then newer pods. Sedna's Global Manager does not clean up
     duplicate pods or the pods of past rounds. Such leftover pods are not paired with a worker, so they are deleted.
+
+    Comparing each worker with each pod would take quadratic time. So a worker that is pinned to a node is first
+    compared with the pods of that node. Only if the worker gets none of these pods is it compared with the other pods.
     """
     inherited = [pod for pod in pods.values() if _is_inherited(pod, job)]
     specs = {pod.name: pod.to_dict()["spec"] for pod in inherited}
     filled = {labels.worker_of(pod.labels, job.kind) for pod in pods.values()}
+    pairs: dict[str, tuple[Workload, Object]] = {}
+    on_node: defaultdict[str, list[Object]] = defaultdict(list)
+    for pod in inherited:
+        for name in node_names(pod):
+            on_node[name].append(pod)
 
     def rank(pair: tuple[Workload, Object]) -> tuple[int, bool, float, str]:
         workload, pod = pair
         created = unix_time(pod["metadata"].get("creationTimestamp"), 0.0)
         return drift(workload.worker, specs[pod.name], found), not is_active(pod), -created, pod.name
 
-    candidates = [
-        (workload, pod)
-        for pod in inherited
-        for workload in workloads
-        if pod["metadata"].get("generateName") == f"{job.name}-{workload.worker.type}-"
-    ]
-    pairs: dict[str, tuple[Workload, Object]] = {}
-    for workload, pod in sorted(candidates, key=rank):
-        if pod.name not in pairs and workload.slot not in filled:
-            filled.add(workload.slot)
-            pairs[pod.name] = workload, pod
+    def pair_up(pods_for: Callable[[Workload], Sequence[Object]]) -> None:
+        candidates = [
+            (workload, pod)
+            for workload in workloads
+            if workload.slot not in filled
+            for pod in pods_for(workload)
+            if pod.name not in pairs and pod.metadata.get("generateName") == f"{job.name}-{workload.worker.type}-"
+        ]
+        for workload, pod in sorted(candidates, key=rank):
+            if pod.name not in pairs and workload.slot not in filled:
+                filled.add(workload.slot)
+                pairs[pod.name] = workload, pod
+
+    pair_up(lambda workload: on_node[node] if (node := pinned_node(workload.worker.template["spec"])) else inherited)
+    pair_up(lambda _: inherited)
     return list(pairs.values())
 
 
