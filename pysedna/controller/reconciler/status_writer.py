@@ -118,7 +118,8 @@ class StatusWriter:
     def write(self, change: Change, report: Reporter | None) -> None:
         """Store the function's status changes (`change`) together with the library's conditions (`report`).
 
-        If the schema rejects what the library adds to the status, `change` is stored without those additions.
+        If the schema rejects what the library adds to the status, `change` is stored without those additions. The
+        same happens if an admission policy denies the write. A policy may allow a later write, so its denial is raised.
         """
         fields = self.fields.names
         try:
@@ -156,6 +157,8 @@ class StatusWriter:
         # the library's conditions, but go on setting lastTransitionTime in the function's conditions.
         elif status.CONDITIONS in rejected:
             rejected = rejected - {status.CONDITIONS} | {status.VERDICTS}
+        if not any(rejected):  # a schema always names a field, so an admission policy has denied the write
+            raise error
         self.fields.give_up(rejected, error)
 
     def _write(self, change: Change, report: Reporter | None, fields: Collection[str]) -> None:

@@ -1,14 +1,15 @@
 """What a reconcile has changed in the status is stored: with other writers, failures and hand-written CRDs."""
 
 from collections.abc import Iterator
+from contextlib import ExitStack
 from typing import Any
 
 import pytest
 
-from informers import InternalError, RequestTimeout, ServiceUnavailableError
+from informers import InternalError, InvalidError, RequestTimeout, ServiceUnavailableError
 from pysedna.controller import Context, CustomResource, Result, Status, TemporaryError
 from pysedna.controller.helpers.changes import rebase
-from pysedna.testing import FakeClient
+from pysedna.testing import ControlPlane, FakeClient
 from tests.controller.children.apps import (
     ANYTHING,
     APP,
@@ -25,6 +26,7 @@ from tests.controller.children.apps import (
 )
 from tests.controller.children.program import Programs
 from tests.support.cluster import Cluster
+from tests.support.waiting import eventually
 
 TEXT = {"type": "string"}
 
@@ -74,6 +76,38 @@ def test_a_schema_without_room_for_the_report_gets_the_changes(
     app.reconcile(naming([]))
     app.reconcile(reconcile)
     assert app.get().to_dict()["status"] == {"phase": "Done"}
+
+
+@pytest.mark.kube
+@pytest.mark.parametrize("changes", [{}, {"phase": "Done"}])
+def test_a_policy_that_denies_the_conditions_fails_the_reconcile_but_loses_no_change(
+    control_plane: ControlPlane, changes: Json
+) -> None:
+    def is_denied() -> bool:
+        try:
+            app.edit(app.kind, {"status": {"conditions": []}}, subresource="status", dry_run=True)
+        except InvalidError:
+            return True
+        return False
+
+    app = hand_written(control_plane, "default", ANYTHING)
+    name = f"{app.kind[1].lower()}s"
+    rule = {"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["UPDATE"], "resources": [f"{name}/status"]}
+    specs = {
+        "ValidatingAdmissionPolicy": {
+            "matchConstraints": {"resourceRules": [rule]},
+            "validations": [{"expression": "!has(object.status.conditions)", "message": "no conditions today"}],
+        },
+        "ValidatingAdmissionPolicyBinding": {"policyName": name, "validationActions": ["Deny"]},
+    }
+    with ExitStack() as cleanup:
+        for kind, spec in specs.items():
+            resource = app.client.resource("admissionregistration.k8s.io/v1", kind)
+            cleanup.callback(resource.delete, resource.create({"metadata": {"name": name}, "spec": spec}).key)
+        eventually(is_denied, "the policy is in force")
+        with pytest.raises(InvalidError, match="no conditions today"):
+            app.reconcile(lambda obj, context: obj["status"].update(changes))
+    assert app.get().get("status", {}) == changes
 
 
 def test_a_condition_is_dated_even_if_the_schema_refuses_ready(cluster: Cluster, namespace: str) -> None:
