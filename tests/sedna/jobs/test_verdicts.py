@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
 import pytest
 
+from informers import InvalidError
 from pysedna.controller import readiness
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge.reports import status_change
@@ -16,7 +18,7 @@ from pysedna.sedna.jobs import dataset, model
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.reconcile import verdicts
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, conditions_to_store
-from pysedna.testing import FakeRecorder
+from pysedna.testing import FakeClient, FakeRecorder, reconcile_once
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.federated_scene import NAMES, FederatedScene
 from tests.sedna.jobs.learning_scene import NewScene
@@ -219,3 +221,23 @@ def test_an_edit_ends_the_stall_of_a_learning_job_whose_inference_worker_crashes
         fleet.cluster.patch(LEARNING, "a", {"spec": {"deploySpec": {"template": repaired}}})
         fleet.pass_time(60)
     assert verdict(fleet.cluster, LEARNING, "a")[0] == "Ready"
+
+
+@pytest.mark.parametrize(("kind", "manifest"), [(world.MODEL, make.model("a")), (world.DATASET, make.dataset("a"))])
+def test_a_status_that_a_policy_has_denied_is_written_later(kind: world.Kind, manifest: Any) -> None:
+    cluster, denial = world.Cluster(), InvalidError("a policy denies the request")
+    manager = world.HandManager(cluster, [model.setup, dataset.setup], recorder=FakeRecorder())
+    manager.fail_next = denial
+    cluster.create(manifest)
+    world.pass_time(cluster, manager, 5)
+    assert manager.errors == [denial]
+    assert cluster.all(kind)[0]["status"]["conditions"][0]["type"] == "Ready"
+
+
+def test_a_dataset_is_not_retried_if_its_crd_requires_a_number_of_samples_as_in_sedna() -> None:
+    definition = copy.deepcopy(next(each for each in crds() if each["spec"]["names"]["kind"] == "Dataset"))
+    schema = {"type": "object", "properties": {"numberOfSamples": {"type": "integer"}}, "required": ["numberOfSamples"]}
+    definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"] = schema
+    client = FakeClient(make.dataset("a"), kinds=[definition])
+    reconcile_once(dataset.setup, client, "ns/a")
+    assert "status" not in client.stored(*world.DATASET)[0]
