@@ -10,7 +10,7 @@ from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.propagation import Policy
 from pysedna.controller.loop.result import Result
 from pysedna.controller.reconciler import status
-from pysedna.controller.reconciler.call import call_function
+from pysedna.controller.reconciler.call import call_function, with_delays
 from pysedna.controller.reconciler.status_session import StatusSession
 
 
@@ -33,4 +33,4 @@ def report_pause(owner: OwnerHandle, children: ChildSet, session: StatusSession,
         owner.attempt.recorder.event(owner.obj, severity, verdict.reason, verdict.message)
         session.record.pause = verdict
     session.write_pause(verdict)
-    return result
+    return with_delays(result, children)

@@ -224,11 +224,12 @@ def test_an_edit_ends_the_stall_of_a_learning_job_whose_inference_worker_crashes
 
 
 @pytest.mark.parametrize(("kind", "manifest"), [(world.MODEL, make.model("a")), (world.DATASET, make.dataset("a"))])
-def test_a_status_that_a_policy_has_denied_is_written_later(kind: world.Kind, manifest: Any) -> None:
+@pytest.mark.parametrize("paused", ["false", "true"])
+def test_a_status_that_a_policy_has_denied_is_written_later(kind: world.Kind, manifest: Any, paused: str) -> None:
     cluster, denial = world.Cluster(), InvalidError("a policy denies the request")
     manager = world.HandManager(cluster, [model.setup, dataset.setup], recorder=FakeRecorder())
     manager.fail_next = denial
-    cluster.create(manifest)
+    cluster.create(manifest | {"metadata": manifest["metadata"] | {"annotations": {PAUSED: paused}}})
     world.pass_time(cluster, manager, 5)
     assert manager.errors == [denial]
     assert cluster.all(kind)[0]["status"]["conditions"][0]["type"] == "Ready"
