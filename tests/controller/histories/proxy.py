@@ -124,7 +124,8 @@ class Request(BaseHTTPRequestHandler):
             if response.status != HTTPStatus.OK:
                 self._respond(Response(response.status, response.read()))
                 return
-            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n")
+            headers = b"Content-Type: application/json\r\nTransfer-Encoding: chunked\r\nConnection: close"
+            self.wfile.write(b"HTTP/1.1 200 OK\r\n%s\r\n\r\n" % headers)
             self.server.watches.add(self)
             try:
                 self._relay_events(response)
@@ -143,6 +144,8 @@ class Request(BaseHTTPRequestHandler):
                     return
                 self._write_chunk(line)
                 self.server.delivered(self.target[0], line)
+            if not self._ending:  # the API server has ended the watch, which must not look like a lost connection
+                self._write_chunk(b"")
 
     def _write_chunk(self, data: bytes) -> None:
         self.wfile.write(b"%x\r\n%s\r\n" % (len(data), data))
