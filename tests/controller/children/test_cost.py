@@ -106,6 +106,7 @@ def test_only_the_changed_child_is_decoded(
     for name in ("__getitem__", "to_dict"):
         monkeypatch.setattr(Object, name, noting(getattr(Object, name)))
     assert operator.reconcile() is None
+    decoded.discard("")  # a bookmark has no name, and an informer may receive one at any time
     assert decoded == {KEY.name, "c0"}
 
 
