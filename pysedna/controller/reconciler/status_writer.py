@@ -118,8 +118,9 @@ class StatusWriter:
     def write(self, change: Change, report: Reporter | None) -> None:
         """Store the function's status changes (`change`) together with the library's conditions (`report`).
 
-        If the schema rejects what the library adds to the status, `change` is stored without those additions. The
-        same happens if an admission policy denies the write. A policy may allow a later write, so its denial is raised.
+        If the schema rejects what the library adds to the status, `change` is stored without those additions.
+        If an admission policy denies the write, this method also tries to store only `change`. The method then raises
+        the denial, because the policy may allow a retry.
         """
         fields = self.fields.names
         try:
