@@ -60,8 +60,10 @@ def is_permanent(error: InformersError) -> bool:
     """Return whether retrying a failed write is useless because the content of the request is invalid.
 
     An error is not permanent if the same request might succeed later. Examples are a conflict, a missing permission,
-    and a kind that the API server does not serve.
+    the denial of an admission policy, and a kind that the API server does not serve.
     """
     if not isinstance(error, ApiError):
         return isinstance(error, ValueError)
+    if error.status == 422 and error.causes and not any(cause.get("field") for cause in error.causes):
+        return False  # a schema always names a field, so an admission policy has denied the write
     return not (error.retriable or error.status in (401, 403, 408, 409) or error.reason == "KindNotFound")
