@@ -91,19 +91,19 @@ def test_a_policy_that_denies_the_conditions_fails_the_reconcile_but_loses_no_ch
         return False
 
     app = hand_written(control_plane, "default", ANYTHING)
-    name = f"{app.kind[1].lower()}s"
-    rule = {"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["UPDATE"], "resources": [f"{name}/status"]}
+    group = app.kind[0].partition("/")[0]
+    rule = {"apiGroups": [group], "apiVersions": ["*"], "operations": ["UPDATE"], "resources": ["*/status"]}
     specs = {
         "ValidatingAdmissionPolicy": {
             "matchConstraints": {"resourceRules": [rule]},
             "validations": [{"expression": "!has(object.status.conditions)", "message": "no conditions today"}],
         },
-        "ValidatingAdmissionPolicyBinding": {"policyName": name, "validationActions": ["Deny"]},
+        "ValidatingAdmissionPolicyBinding": {"policyName": group, "validationActions": ["Deny"]},
     }
     with ExitStack() as cleanup:
         for kind, spec in specs.items():
             resource = app.client.resource("admissionregistration.k8s.io/v1", kind)
-            cleanup.callback(resource.delete, resource.create({"metadata": {"name": name}, "spec": spec}).key)
+            cleanup.callback(resource.delete, resource.create({"metadata": {"name": group}, "spec": spec}).key)
         eventually(is_denied, "the policy is in force")
         with pytest.raises(InvalidError, match="no conditions today"):
             app.reconcile(lambda obj, context: obj["status"].update(changes))
