@@ -13,7 +13,13 @@ EdgeError
 
 from __future__ import annotations
 
+import re
+
 from informers import ApiError, InformersError
+
+# The start of the API server's message if an admission webhook or an admission policy has denied a request. The HTTP
+# status does not identify such a denial, because the author of the webhook or policy chooses the status.
+_DENIAL = re.compile(r'admission webhook "[^"]+" denied the request|\S+ "[^"]+" is forbidden: ')
 
 
 class EdgeError(Exception):
@@ -60,10 +66,10 @@ def is_permanent(error: InformersError) -> bool:
     """Return whether retrying a failed write is useless because the content of the request is invalid.
 
     An error is not permanent if the same request might succeed later. Examples are a conflict, a missing permission,
-    the denial of an admission policy, and a kind that the API server does not serve.
+    a denial by admission control, and a kind that the API server does not serve.
     """
     if not isinstance(error, ApiError):
         return isinstance(error, ValueError)
-    if error.status == 422 and error.causes and not any(cause.get("field") for cause in error.causes):
-        return False  # a schema always names a field, so an admission policy has denied the write
+    if _DENIAL.match(error.message):
+        return False
     return not (error.retriable or error.status in (401, 403, 408, 409) or error.reason == "KindNotFound")

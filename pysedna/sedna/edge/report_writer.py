@@ -123,13 +123,12 @@ class ReportWriter:
         try:
             for written in _write_reports(context.client, kind, name, reports, rfc3339(self._now())):
                 self._charge(reports, len(written.raw))
-        except (NotFoundError, InvalidNameError):
-            pass
         except (InformersError, LookupError, TypeError, ValueError) as error:
             if isinstance(error, InformersError) and not is_permanent(error):
                 raise
-            self._done(key, reports)
-            raise TerminalError(f"a report cannot be written: {error}") from error
+            if not isinstance(error, NotFoundError | InvalidNameError):
+                self._done(key, reports)
+                raise TerminalError(f"a report cannot be written: {error}") from error
         self._done(key, reports)
         return None
 

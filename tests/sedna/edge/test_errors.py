@@ -2,15 +2,20 @@
 
 import pytest
 
-from informers import InvalidError
+from informers import ApiError
 from pysedna.sedna.edge.errors import is_permanent
 
-TOO_LONG = {"reason": "FieldValueTooLong", "message": "Too long", "field": "status.phase"}
-DENIED = {"message": "ValidatingAdmissionPolicy 'a' with binding 'a' denied request: frozen"}
+WEBHOOK = 'admission webhook "a.example.com" denied the request: frozen'
+POLICY = """datasets.sedna.io "d" is forbidden: ValidatingAdmissionPolicy 'a' with binding 'a' denied request: frozen"""
 
 
-@pytest.mark.parametrize(("causes", "permanent"), [([TOO_LONG], True), ([], True), ([DENIED], False)])
-def test_only_the_denial_of_a_policy_makes_an_invalid_write_worth_retrying(
-    causes: list[dict[str, str]], permanent: bool
-) -> None:
-    assert is_permanent(InvalidError("no", details={"causes": causes})) == permanent
+@pytest.mark.parametrize("status", [400, 413, 422])
+@pytest.mark.parametrize("denial", [WEBHOOK, POLICY], ids=["webhook", "policy"])
+def test_a_denial_by_admission_control_is_retried_whatever_its_status(denial: str, status: int) -> None:
+    assert not is_permanent(ApiError(denial, status=status))
+
+
+@pytest.mark.parametrize("value", ["Done", WEBHOOK, POLICY], ids=["plain", "webhook", "policy"])
+def test_an_invalid_value_is_given_up_even_if_it_looks_like_a_denial(value: str) -> None:
+    message = f'Dataset.sedna.io "d" is invalid: status.phase: Unsupported value: "{value}"'
+    assert is_permanent(ApiError(message, status=422))
