@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from informers import Object, ObjectKey, yaml
-from informers.errors import KindNotFoundError, ServiceUnavailableError
+from informers.errors import BadRequestError, KindNotFoundError, NotFoundError, ServiceUnavailableError
 from pysedna.controller import Controller, Manager
 from pysedna.controller.loop.metrics import exposition
 from pysedna.sedna.edge import Key, disconnections, layer
@@ -151,8 +151,14 @@ def test_a_node_forgets_a_dataset_whose_deletion_the_watch_has_missed(start_site
         assert eventually(lambda: missed) == [True]
 
 
-@pytest.mark.parametrize("error", [ServiceUnavailableError("away"), KindNotFoundError("not served")])
-def test_a_report_is_written_when_the_api_server_is_back(start_site: Callable[..., Site], error: Exception) -> None:
+DENIAL = 'admission webhook "a.example.com" denied the request: frozen'
+
+
+@pytest.mark.parametrize(
+    "error",
+    [ServiceUnavailableError("away"), KindNotFoundError("not served"), BadRequestError(DENIAL), NotFoundError(DENIAL)],
+)
+def test_a_report_is_written_after_an_outage_or_a_denial(start_site: Callable[..., Site], error: Exception) -> None:
     site = start_site()
     site.client.fail_next("patch", "Dataset", error, times=3)
     dataset(site)
