@@ -114,12 +114,12 @@ class Upstream:
 class Switch:
     """A job with the workers of Sedna's manager, and our manager, which has not run yet."""
 
-    def __init__(self, kind: str, version: str = "0.7") -> None:
+    def __init__(self, kind: str, version: str = "0.7", **fields: Any) -> None:
         self.kind, self.cluster = kind, world.Cluster()
         for manifest in (make.model("model"), make.model("little"), make.dataset("data-0"), make.dataset("data-1")):
             self.cluster.create(manifest)
-        metadata = {"name": "a", "namespace": "ns"}
-        self.cluster.create({"apiVersion": SEDNA, "kind": kind, "metadata": metadata, "spec": self._spec("32")})
+        metadata, spec = {"name": "a", "namespace": "ns"}, self._spec("32") | fields
+        self.cluster.create({"apiVersion": SEDNA, "kind": kind, "metadata": metadata, "spec": spec})
         self.upstream = Upstream(self.cluster, kind, version)
         self.upstream.start()
         self.before = self.pods()
@@ -344,6 +344,53 @@ def test_of_duplicates_the_newest_is_kept(switch: Switch) -> None:
     newest = switch.upstream.pod("trackingworker", switch.upstream.spec["trackingWorkers"][0])
     switch.settle()
     assert switch.pods().keys() ^ switch.before.keys() == {"a-trackingworker-zzzzz", newest}
+
+
+def trainer_on(node: str | None, dataset: str = "data-0", **fields: Any) -> dict[str, Any]:
+    container = make.container(env=[{"name": "a", "value": "1"}], **fields)
+    return {"dataset": {"name": dataset}, "template": make.template(node=node, containers=[container])}
+
+
+ANYWHERE, HERE, THERE = trainer_on(None), trainer_on("edge-0"), trainer_on("edge-1", "data-1")
+DETAILED, MIRRORED = trainer_on("edge-0", workingDir="/work"), trainer_on("edge-0", image="mirror/worker:1")
+# The trainers of a job, and the job's pods from the oldest to the newest. Each pod has a spec, a phase, and the index
+# of the trainer that adopts the pod.
+LAYOUTS = {
+    "one is unpinned": ([ANYWHERE, HERE], [(trainer_on("edge-1"), "Running", 0), (HERE, "Running", 1)]),
+    "one sets more": ([HERE, DETAILED], [(DETAILED, "Failed", None), (HERE, "Running", 0), (DETAILED, "Running", 1)]),
+    "the plainer one has no pod": ([HERE, DETAILED], [(DETAILED, "Running", 1)]),
+    "a duplicate fits both": (
+        [HERE, DETAILED],
+        [(HERE, "Running", 0), (DETAILED, "Running", None), (DETAILED, "Running", 1)],
+    ),
+    "a duplicate and a missing pod": ([HERE, THERE], [(HERE, "Running", None), (HERE, "Running", 0)]),
+    "a failed and a missing pod": ([HERE, THERE], [(HERE, "Failed", None), (HERE, "Running", 0)]),
+    "a webhook changed the image": ([HERE, THERE], [(HERE, "Failed", None), (MIRRORED, "Running", 0)]),
+    "a duplicate is pending": ([HERE, THERE], [(HERE, "Running", 0), (HERE, "Pending", None)]),
+}
+
+
+@pytest.mark.parametrize(("trainers", "pods"), LAYOUTS.values(), ids=LAYOUTS)
+def test_each_trainer_keeps_its_own_running_pod(trainers: Any, pods: Any) -> None:
+    switch, expected = Switch(FEDERATED, trainingWorkers=trainers), {}
+    for pod in switch.workers("train"):
+        switch.cluster.delete(world.POD, pod["metadata"]["name"], grace=0)
+    common = {"PARTICIPANTS_COUNT": "2", "TRANSMITTER": "ws", "MODEL_NAME": "model"}
+    for worker, phase, index in pods:
+        expected[switch.upstream.pod("train", worker, phase, DATASET_NAME=worker["dataset"]["name"], **common)] = index
+    switch.settle(kubelets=False)
+    switch.settle()
+    label = "federatedlearningjob.sedna.io/worker-index"
+    indexes = {pod["metadata"]["name"]: int(pod["metadata"]["labels"][label]) for pod in switch.workers("train")}
+    assert {name: indexes.get(name) for name in expected} == expected
+    assert (switch.status()["phase"], sorted(indexes.values())) == ("Running", [0, 1])
+
+
+def test_an_edited_trainer_makes_all_workers_outdated_even_if_its_pod_resembles_another_trainer() -> None:
+    switch = Switch(FEDERATED, trainingWorkers=[trainer_on("edge-1"), THERE])
+    switch.cluster.patch((SEDNA, FEDERATED), "a", {"spec": {"trainingWorkers": [DETAILED, THERE]}})
+    switch.settle()
+    assert switch.pods().keys() == {"a-aggregation-0", "a-train-0", "a-train-1"}
 
 
 @pytest.mark.parametrize("kind", [FEDERATED, "ReidJob"])

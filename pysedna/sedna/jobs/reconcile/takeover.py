@@ -16,8 +16,8 @@ worker, only the fields that the worker sets are compared.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any
 
 from informers import Object
@@ -27,11 +27,12 @@ from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.inherited_models import changed_models, variables_of
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pinning import node_names, pinned_node
-from pysedna.sedna.jobs.children.pod_state import is_active
+from pysedna.sedna.jobs.children.pod_state import PodState, is_active, pod_state
 from pysedna.sedna.jobs.children.pods import with_defaults
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.children.workload import Workload
+from pysedna.sedna.jobs.reconcile.matching import maximum_matching
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
 _OUTDATED = "outdated"  # the placeholder spec hash for an adopted worker that runs an earlier spec or Model
@@ -63,7 +64,7 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
             manifest = deployments.adopt(deployment, job, spec_hash=digest, recreate=workload.is_recreated(job))
             live[workload.name] = Object.from_dict(manifest)
 
-    pairs = _match(job, [workload for workload in workloads if workload.name not in live], pods, found)
+    pairs = _match(snapshot, workloads)
     # Workers that share a spec hash are replaced together. So if the pod of one such worker differs from the spec, the
     # pods of all workers with that spec hash count as outdated.
     outdated = {
@@ -109,47 +110,66 @@ def outdated_pods(stored: JobSnapshot, adopted: JobSnapshot) -> dict[str, Object
     return pods if any(labels.ADOPTED not in stored.observed.of(POD)[name].annotations for name in pods) else {}
 
 
-def _match(
-    job: Job[Any], workloads: Sequence[Workload], pods: Mapping[str, Object], found: ResolvedReferences
-) -> list[tuple[Workload, Object]]:
-    """Pair each worker that has no pod yet with the most similar of the pods from Sedna's Global Manager.
+def _match(snapshot: JobSnapshot, workloads: Sequence[Workload]) -> list[tuple[Workload, Object]]:
+    """Pair the pods from Sedna's Global Manager with the workers that have neither a pod nor a Deployment yet.
 
-    Among equally similar pods, active pods are preferred, and then newer pods. Sedna's Global Manager does not clean up
-    duplicate pods or the pods of past rounds. Such leftover pods are not paired with a worker, so they are deleted.
-
-    Comparing each worker with each pod would take quadratic time. So a worker that is pinned to a node is first
-    compared with the pods of that node. Only if the worker gets none of these pods is it compared with the other pods.
+    Sedna's Global Manager does not clean up duplicate pods or the pods of past rounds, so several pods can compete for
+    one worker. The pods that get no worker are deleted.
     """
-    inherited = [pod for pod in pods.values() if _is_inherited(pod, job)]
-    specs = {pod.name: pod.to_dict()["spec"] for pod in inherited}
+    job, pods, live = snapshot.job, snapshot.observed.of(POD), snapshot.observed.of(DEPLOYMENT)
     filled = {labels.worker_of(pod.labels, job.kind) for pod in pods.values()}
-    pairs: dict[str, tuple[Workload, Object]] = {}
-    on_node: defaultdict[str, list[Object]] = defaultdict(list)
-    for pod in inherited:
-        for name in node_names(pod):
-            on_node[name].append(pod)
+    vacant = {each.name: each for each in workloads if each.slot not in filled and each.name not in live}
+    inherited = [pod for pod in pods.values() if _is_inherited(pod, job)]
+    if not (vacant and inherited):
+        return []
+    candidates = sorted(_candidates(snapshot, workloads, inherited), key=_Candidate.rank)
+    choices = {each.pod.name: [name for name in each.workloads if name in vacant] for each in candidates}
+    return [(vacant[worker], pods[pod]) for pod, worker in maximum_matching(choices).items()]
 
-    def rank(pair: tuple[Workload, Object]) -> tuple[int, bool, float, str]:
-        workload, pod = pair
-        created = unix_time(pod["metadata"].get("creationTimestamp"), 0.0)
-        return drift(workload.worker, specs[pod.name], found), not is_active(pod), -created, pod.name
 
-    def pair_up(pods_for: Callable[[Workload], Sequence[Object]]) -> None:
-        candidates = [
-            (workload, pod)
-            for workload in workloads
-            if workload.slot not in filled
-            for pod in pods_for(workload)
-            if pod.name not in pairs and pod.metadata.get("generateName") == f"{job.name}-{workload.worker.type}-"
-        ]
-        for workload, pod in sorted(candidates, key=rank):
-            if pod.name not in pairs and workload.slot not in filled:
-                filled.add(workload.slot)
-                pairs[pod.name] = workload, pod
+@dataclass(frozen=True, slots=True)
+class _Candidate:
+    """An inherited pod, with the workers for which Sedna's Global Manager may have created the pod."""
 
-    pair_up(lambda workload: on_node[node] if (node := pinned_node(workload.worker.template["spec"])) else inherited)
-    pair_up(lambda _: inherited)
-    return list(pairs.values())
+    pod: Object
+    workloads: list[str]  # the names of these workers' workloads, the most likely first
+    drift: int  # between the pod and the most likely worker
+
+    def rank(self) -> tuple[bool, int, bool, int, float, str]:
+        """Return a sort key. Of two pods that compete for a worker, the pod with the smaller key is kept."""
+        is_running = pod_state(self.pod) is PodState.RUNNING
+        created = unix_time(self.pod.metadata.get("creationTimestamp"), 0.0)
+        return not is_active(self.pod), self.drift, not is_running, len(self.workloads), -created, self.pod.name
+
+
+def _candidates(snapshot: JobSnapshot, workloads: Sequence[Workload], pods: Sequence[Object]) -> Iterator[_Candidate]:
+    """Yield each pod with the workers to which it may belong. A pod names its worker's type, but not the index.
+
+    A pod belongs to one of the workers from which it differs least. If the job was edited and the pod differs from all
+    workers, the pod comes from an earlier spec, and may belong to any worker of its type.
+
+    Comparing each pod with each worker would take quadratic time. So if some workers can run on the pod's node, the pod
+    is compared only with those workers.
+    """
+    job, found = snapshot.job, snapshot.references
+    of_type: defaultdict[str, dict[str, Worker]] = defaultdict(dict)
+    on_node: defaultdict[tuple[str, str], list[str]] = defaultdict(list)  # the node of an unpinned worker is ""
+    for each in workloads:
+        prefix = f"{job.name}-{each.worker.type}-"
+        of_type[prefix][each.name] = each.worker
+        on_node[prefix, pinned_node(each.worker.template["spec"])].append(each.name)
+    # If a pod matches two workers equally well, the worker whose template sets more values is the more likely one.
+    values = {each.name: _differences(each.worker.template["spec"], {}) for each in workloads}
+    for pod in pods:
+        prefix, spec = pod.metadata.get("generateName", ""), pod.to_dict()["spec"]
+        if workers := of_type[prefix]:
+            near = [name for node in (*node_names(pod), "") for name in on_node[prefix, node]]
+            ranked = sorted((drift(workers[name], spec, found), -values[name], name) for name in near or workers)
+            least = ranked[0][0]
+            names = [name for count, _, name in ranked if count == least]
+            if least and job.generation > 1:
+                names = list(dict.fromkeys([*names, *workers]))
+            yield _Candidate(pod, names, least)
 
 
 def _with_deployment_name(workload: Workload, live: Mapping[str, Object], job: Job[Any]) -> Workload:
