@@ -393,6 +393,26 @@ def test_an_edited_trainer_makes_all_workers_outdated_even_if_its_pod_resembles_
     assert switch.pods().keys() == {"a-aggregation-0", "a-train-0", "a-train-1"}
 
 
+@pytest.mark.parametrize("kind", [FEDERATED])
+def test_a_trainer_that_is_adopted_late_is_replaced_with_the_other_workers(switch: Switch) -> None:
+    trainers = switch.upstream.spec["trainingWorkers"]
+    trainers[0]["template"]["spec"]["containers"][0]["image"] = "worker:new"
+    switch.cluster.patch((SEDNA, FEDERATED), "a", {"spec": {"trainingWorkers": trainers}})
+    switch.manager.fault = lambda verb, kind, key: ForbiddenError("no") if "a-train-wwwww" in str(key) else None
+    world.pass_time(switch.cluster, switch.manager, 5)
+    switch.manager.fault = lambda verb, kind, key: None
+    world.pass_time(switch.cluster, switch.manager, 120)
+    assert switch.pods().keys() == {"a-aggregation-0", "a-train-0", "a-train-1"}
+
+
+@pytest.mark.parametrize("kind", [SEARCH])
+def test_a_worker_of_a_service_is_not_replaced_with_an_outdated_twin(switch: Switch) -> None:
+    first, _ = switch.upstream.spec["trackingWorkers"]
+    switch.cluster.patch((SEDNA, SEARCH), "a", {"spec": {"trackingWorkers": [first, first]}})
+    switch.settle()
+    assert switch.before.keys() - switch.pods().keys() == {"a-trackingworker-xxxxx"}
+
+
 @pytest.mark.parametrize("kind", [FEDERATED, "ReidJob"])
 def test_workers_that_succeed_during_the_switch_complete_the_job(switch: Switch) -> None:
     for name in switch.before:

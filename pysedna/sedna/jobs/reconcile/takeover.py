@@ -65,13 +65,13 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
             live[workload.name] = Object.from_dict(manifest)
 
     pairs = _match(snapshot, workloads)
-    # Workers that share a spec hash are replaced together. So if the pod of one such worker differs from the spec, the
-    # pods of all workers with that spec hash count as outdated.
-    outdated = {
-        workload.spec_hash for workload, pod in pairs if not _is_current(job, workload, pod.to_dict()["spec"], found)
-    }
+    # If one pod of a group is outdated, all pods of the group are. An earlier reconcile may have adopted that pod.
+    marked = [pod for pod in pods.values() if pod.annotations.get(labels.ADOPTED) == _OUTDATED]
+    slots = {labels.slot_of(pod.labels, job.kind) for pod in marked}
+    slots |= {workload.slot for workload, pod in pairs if not _is_current(job, workload, pod.to_dict()["spec"], found)}
+    outdated = {_group(workload) for workload in workloads if workload.slot in slots}
     for workload, pod in pairs:
-        digest, worker = _OUTDATED if workload.spec_hash in outdated else workload.spec_hash, workload.worker
+        digest, worker = _OUTDATED if _group(workload) in outdated else workload.spec_hash, workload.worker
         added = {**labels.selector(job, worker.type, worker.index or 0), labels.hash_label(job.kind): digest}
         metadata = {
             "labels": {**pod.labels, **added},
@@ -108,6 +108,11 @@ def outdated_pods(stored: JobSnapshot, adopted: JobSnapshot) -> dict[str, Object
         if pod.annotations.get(labels.ADOPTED) == _OUTDATED and pod.deletion_timestamp is None
     }
     return pods if any(labels.ADOPTED not in stored.observed.of(POD)[name].annotations for name in pods) else {}
+
+
+def _group(workload: Workload) -> str:
+    """Return a key that is equal for the workers that are replaced together. A Deployment is replaced on its own."""
+    return workload.name if workload.kind == DEPLOYMENT else workload.spec_hash
 
 
 def _match(snapshot: JobSnapshot, workloads: Sequence[Workload]) -> list[tuple[Workload, Object]]:
