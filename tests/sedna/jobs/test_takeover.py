@@ -413,6 +413,16 @@ def test_a_worker_of_a_service_is_not_replaced_with_an_outdated_twin(switch: Swi
     assert switch.before.keys() - switch.pods().keys() == {"a-trackingworker-xxxxx"}
 
 
+@pytest.mark.parametrize("kind", [FEDERATED])
+def test_a_duplicate_from_an_earlier_spec_does_not_displace_a_finished_trainer(switch: Switch) -> None:
+    switch.edit("64")
+    switch.upstream.pod("train", make.spec_of(FEDERATED, workers=2, value="64")["trainingWorkers"][0])
+    switch.edit("32")
+    switch.cluster.set_phase("a-train-wwwww", "Succeeded")
+    switch.settle()
+    assert switch.pods() == switch.before
+
+
 @pytest.mark.parametrize("kind", [FEDERATED, "ReidJob"])
 def test_workers_that_succeed_during_the_switch_complete_the_job(switch: Switch) -> None:
     for name in switch.before:

@@ -120,6 +120,9 @@ def _match(snapshot: JobSnapshot, workloads: Sequence[Workload]) -> list[tuple[W
 
     Sedna's Global Manager does not clean up duplicate pods or the pods of past rounds, so several pods can compete for
     one worker. The pods that get no worker are deleted.
+
+    A pod belongs to one of the workers from which it differs least. If the job was edited and the pod differs from all
+    workers, the pod comes from an earlier spec. Such a pod may also belong to any worker that no pod matches exactly.
     """
     job, pods, live = snapshot.job, snapshot.observed.of(POD), snapshot.observed.of(DEPLOYMENT)
     filled = {labels.worker_of(pod.labels, job.kind) for pod in pods.values()}
@@ -128,17 +131,25 @@ def _match(snapshot: JobSnapshot, workloads: Sequence[Workload]) -> list[tuple[W
     if not (vacant and inherited):
         return []
     candidates = sorted(_candidates(snapshot, workloads, inherited), key=_Candidate.rank)
+    unchanged = {name for each in candidates if not each.drift for name in each.workloads}
+    edited: defaultdict[str, list[str]] = defaultdict(list)
+    for name, workload in vacant.items():
+        if job.generation > 1 and name not in unchanged:
+            edited[_generate_name(job, workload)].append(name)
     choices = {each.pod.name: [name for name in each.workloads if name in vacant] for each in candidates}
+    for each in candidates:
+        if each.drift:
+            choices[each.pod.name] += edited[each.pod.metadata["generateName"]]
     return [(vacant[worker], pods[pod]) for pod, worker in maximum_matching(choices).items()]
 
 
 @dataclass(frozen=True, slots=True)
 class _Candidate:
-    """An inherited pod, with the workers for which Sedna's Global Manager may have created the pod."""
+    """An inherited pod, with the workers from which the pod differs least."""
 
     pod: Object
     workloads: list[str]  # the names of these workers' workloads, the most likely first
-    drift: int  # between the pod and the most likely worker
+    drift: int  # between the pod and each of these workers
 
     def rank(self) -> tuple[bool, int, bool, int, float, str]:
         """Return a sort key. Of two pods that compete for a worker, the pod with the smaller key is kept."""
@@ -148,10 +159,7 @@ class _Candidate:
 
 
 def _candidates(snapshot: JobSnapshot, workloads: Sequence[Workload], pods: Sequence[Object]) -> Iterator[_Candidate]:
-    """Yield each pod with the workers to which it may belong. A pod names its worker's type, but not the index.
-
-    A pod belongs to one of the workers from which it differs least. If the job was edited and the pod differs from all
-    workers, the pod comes from an earlier spec, and may belong to any worker of its type.
+    """Yield each pod with the workers from which it differs least. A pod names its worker's type, but not the index.
 
     Comparing each pod with each worker would take quadratic time. So if some workers can run on the pod's node, the pod
     is compared only with those workers.
@@ -160,7 +168,7 @@ def _candidates(snapshot: JobSnapshot, workloads: Sequence[Workload], pods: Sequ
     of_type: defaultdict[str, dict[str, Worker]] = defaultdict(dict)
     on_node: defaultdict[tuple[str, str], list[str]] = defaultdict(list)  # the node of an unpinned worker is ""
     for each in workloads:
-        prefix = f"{job.name}-{each.worker.type}-"
+        prefix = _generate_name(job, each)
         of_type[prefix][each.name] = each.worker
         on_node[prefix, pinned_node(each.worker.template["spec"])].append(each.name)
     # If a pod matches two workers equally well, the worker whose template sets more values is the more likely one.
@@ -171,10 +179,12 @@ def _candidates(snapshot: JobSnapshot, workloads: Sequence[Workload], pods: Sequ
             near = [name for node in (*node_names(pod), "") for name in on_node[prefix, node]]
             ranked = sorted((drift(workers[name], spec, found), -values[name], name) for name in near or workers)
             least = ranked[0][0]
-            names = [name for count, _, name in ranked if count == least]
-            if least and job.generation > 1:
-                names = list(dict.fromkeys([*names, *workers]))
-            yield _Candidate(pod, names, least)
+            yield _Candidate(pod, [name for count, _, name in ranked if count == least], least)
+
+
+def _generate_name(job: Job[Any], workload: Workload) -> str:
+    """Return the `generateName` that Sedna's Global Manager gives to the pod of a worker."""
+    return f"{job.name}-{workload.worker.type}-"
 
 
 def _with_deployment_name(workload: Workload, live: Mapping[str, Object], job: Job[Any]) -> Workload:
