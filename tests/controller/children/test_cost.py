@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -98,15 +99,19 @@ def test_only_the_changed_child_is_decoded(
     operator.settle()
     operator.client.resource(kind).patch("default/c0", {"metadata": {"labels": {"seen": "true"}}})
     operator.deliver()
-    decoded = set()
+    decoded, reconciling = set(), threading.current_thread()
 
     def noting(method: Callable[..., Any]) -> Callable[..., Any]:
-        return lambda obj, *arguments: decoded.add(obj.name) or method(obj, *arguments)  # type: ignore[func-returns-value]
+        def noted(obj: Object, *arguments: Any) -> Any:
+            if threading.current_thread() is reconciling:  # informers and shared clusters decode at any time
+                decoded.add(obj.name)
+            return method(obj, *arguments)
+
+        return noted
 
     for name in ("__getitem__", "to_dict"):
         monkeypatch.setattr(Object, name, noting(getattr(Object, name)))
     assert operator.reconcile() is None
-    decoded.discard("")  # a bookmark has no name, and an informer may receive one at any time
     assert decoded == {KEY.name, "c0"}
 
 
