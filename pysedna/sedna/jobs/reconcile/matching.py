@@ -22,8 +22,12 @@ def maximum_matching(choices: Mapping[str, Sequence[str]]) -> dict[str, str]:
 
 
 def _make_room(newcomer: str, choices: Mapping[str, Sequence[str]], pod_of: Mapping[str, str]) -> dict[str, str]:
-    """Return the fewest changes to `pod_of` that give `newcomer` a worker, or no changes if that is impossible."""
-    # Each entry is a pod that needs a worker, with the changes that have displaced that pod.
+    """Find a worker for the pod `newcomer`, and return the entries to update in `pod_of`, which maps workers to pods.
+
+    If the newcomer takes the worker of another pod, that pod needs another worker, and so on. A breadth-first search
+    finds the shortest such chain that ends at a free worker. If there is no such chain, the result is empty.
+    """
+    # The chains to continue. Each has the pod that still needs a worker, and the moves that were made so far.
     displaced: deque[tuple[str, dict[str, str]]] = deque([(newcomer, {})])
     seen: set[str] = set()
     while displaced:

@@ -98,9 +98,9 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
 def outdated_pods(stored: JobSnapshot, adopted: JobSnapshot) -> dict[str, Object]:
     """Return the adopted pods that are outdated, but must be kept until an annotation records that fact.
 
-    Workers with the same spec hash must be replaced together. Suppose that pod A differs from the spec, and pod B has
-    the same spec hash but matches the spec. If only the deletion of A succeeded, the next reconcile would have no way
-    to tell that B must be replaced. So one reconcile annotates both pods as outdated, and the next deletes them.
+    The workers of a group, such as a federation, must be replaced together. Suppose that pod A differs from the spec,
+    and pod B of the same group matches the spec. If only the deletion of A succeeded, the next reconcile would have no
+    way to tell that B must be replaced. So one reconcile annotates both pods as outdated, and the next deletes them.
     """
     pods = {
         name: pod
@@ -111,7 +111,10 @@ def outdated_pods(stored: JobSnapshot, adopted: JobSnapshot) -> dict[str, Object
 
 
 def _group(workload: Workload) -> str:
-    """Return a key that is equal for the workers that are replaced together. A Deployment is replaced on its own."""
+    """Return the key of the worker's group. If one worker of a group is outdated, the whole group is replaced.
+
+    Workers that run as bare pods form a group if they have the same spec hash. A Deployment is a group of its own.
+    """
     return workload.name if workload.kind == DEPLOYMENT else workload.spec_hash
 
 
@@ -159,7 +162,10 @@ class _Candidate:
 
 
 def _candidates(snapshot: JobSnapshot, workloads: Sequence[Workload], pods: Sequence[Object]) -> Iterator[_Candidate]:
-    """Yield each pod with the workers from which it differs least. A pod names its worker's type, but not the index.
+    """Yield each inherited pod together with the workers that the pod may belong to.
+
+    The name of a pod says that the pod is, for example, a trainer, but not which trainer. So this function compares the
+    pod with the workers of that type, and selects the workers with the fewest differences.
 
     Comparing each pod with each worker would take quadratic time. So if some workers can run on the pod's node, the pod
     is compared only with those workers.
