@@ -50,6 +50,7 @@ False for reads. It is also False if the server's response shows that the write 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
@@ -262,6 +263,15 @@ class ApiError(RequestError):
         causes = self.details.get("causes")
         return [dict(cause) for cause in causes if isinstance(cause, Mapping)] if isinstance(causes, list) else []
 
+    @property
+    def denied(self) -> bool:
+        """Whether the server has refused the request because of a rule that an administrator may lift.
+
+        Examples are an admission webhook and an admission policy. Their authors choose the status code, and a webhook
+        also chooses the causes. So only the start of the message, which kube-apiserver writes, identifies a denial.
+        """
+        return bool(re.match(r'admission webhook "[^"]+" denied the request|\S+ "[^"]+" is forbidden: ', self.message))
+
     def has_cause(self, reason: str) -> bool:
         """Return whether the details list a cause with this reason, for example ``ResourceVersionTooLarge``."""
         return any(cause.get("reason") == reason for cause in self.causes)
@@ -333,6 +343,11 @@ class InvalidError(ApiError):
     """The object did not pass the server's validation."""
 
     default_status, default_reason = 422, "Invalid"
+
+    @property
+    def violates_schema(self) -> bool:
+        """Whether the schema of the kind has rejected a field. A denial or a failed JSON patch can also cause a 422."""
+        return not self.denied and any(cause.get("field") for cause in self.causes)
 
 
 class TooManyRequestsError(ApiError):

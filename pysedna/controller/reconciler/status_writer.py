@@ -119,8 +119,8 @@ class StatusWriter:
         """Store the function's status changes (`change`) together with the library's conditions (`report`).
 
         If the schema rejects what the library adds to the status, `change` is stored without those additions.
-        If an admission policy denies the write, this method also tries to store only `change`. The method then raises
-        the denial, because the policy may allow a retry.
+        If an admission policy or webhook denies the write, this method also tries to store only `change`. The method
+        then raises the denial, because a retry may be allowed.
         """
         fields = self.fields.names
         try:
@@ -144,7 +144,7 @@ class StatusWriter:
             self._write(change, report, self.fields.names - {status.VERDICTS})
         except InvalidError:
             return False
-        self.fields.give_up({status.VERDICTS}, error)
+        self._give_up_or_raise({status.VERDICTS}, error)
         return True
 
     def _write_without_report(self, change: Change, error: InvalidError) -> None:
@@ -158,9 +158,13 @@ class StatusWriter:
         # the library's conditions, but go on setting lastTransitionTime in the function's conditions.
         elif status.CONDITIONS in rejected:
             rejected = rejected - {status.CONDITIONS} | {status.VERDICTS}
-        if not any(rejected):  # a schema always names a field, so an admission policy has denied the write
+        self._give_up_or_raise(rejected, error)
+
+    def _give_up_or_raise(self, fields: set[str], error: InvalidError) -> None:
+        """Stop writing fields that the schema rejects. Raise a denial, which says nothing about other writes."""
+        if not error.violates_schema:
             raise error
-        self.fields.give_up(rejected, error)
+        self.fields.give_up(fields, error)
 
     def _write(self, change: Change, report: Reporter | None, fields: Collection[str]) -> None:
         owner, subresource = self.owner, status_subresource(self.owner.resource(self.client))

@@ -13,13 +13,7 @@ EdgeError
 
 from __future__ import annotations
 
-import re
-
 from informers import ApiError, InformersError
-
-# The start of the API server's message if an admission webhook or an admission policy has denied a request. The HTTP
-# status does not identify such a denial, because the author of the webhook or policy chooses the status.
-_DENIAL = re.compile(r'admission webhook "[^"]+" denied the request|\S+ "[^"]+" is forbidden: ')
 
 
 class EdgeError(Exception):
@@ -70,6 +64,6 @@ def is_permanent(error: InformersError) -> bool:
     """
     if not isinstance(error, ApiError):
         return isinstance(error, ValueError)
-    if _DENIAL.match(error.message):
+    if error.denied:
         return False
     return not (error.retriable or error.status in (401, 403, 408, 409) or error.reason == "KindNotFound")

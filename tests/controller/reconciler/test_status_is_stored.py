@@ -110,6 +110,17 @@ def test_a_policy_that_denies_the_conditions_fails_the_reconcile_but_loses_no_ch
     assert app.get().get("status", {}) == changes
 
 
+@pytest.mark.parametrize("field", ["status.conditions[0].type", "status.observedGeneration", "spec.size"])
+@pytest.mark.parametrize("changes", [{}, {"phase": "Done"}])
+def test_a_denial_by_a_webhook_fails_the_reconcile_even_if_it_names_a_field(field: str, changes: Json) -> None:
+    client = FakeClient(kinds=[definition()])
+    app, message = App(client), 'admission webhook "a.example.com" denied the request: frozen'
+    client.fail_next("patch", APP[1], InvalidError(message, details={"causes": [{"field": field}]}))
+    with pytest.raises(InvalidError, match="frozen"):
+        app.reconcile(lambda obj, context: obj["status"].update(changes))
+    assert app.get().get("status", {}).get("phase") == changes.get("phase")
+
+
 def test_a_condition_is_dated_even_if_the_schema_refuses_ready(cluster: Cluster, namespace: str) -> None:
     def reconcile(obj: Json, context: Context) -> None:
         context.apply_children([])

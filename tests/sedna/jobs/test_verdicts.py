@@ -225,8 +225,15 @@ def test_an_edit_ends_the_stall_of_a_learning_job_whose_inference_worker_crashes
 
 @pytest.mark.parametrize(("kind", "manifest"), [(world.MODEL, make.model("a")), (world.DATASET, make.dataset("a"))])
 @pytest.mark.parametrize("paused", ["false", "true"])
-def test_a_status_that_a_policy_has_denied_is_written_later(kind: world.Kind, manifest: Any, paused: str) -> None:
-    cluster, denial = world.Cluster(), InvalidError("a policy denies the request")
+@pytest.mark.parametrize(
+    ("message", "cause"),
+    [("a policy denies the request", {}), ('admission webhook "a.io" denied the request', {"field": "status"})],
+    ids=["policy", "webhook"],
+)
+def test_a_denied_status_is_written_later(
+    kind: world.Kind, manifest: Any, paused: str, message: str, cause: dict[str, str]
+) -> None:
+    cluster, denial = world.Cluster(), InvalidError(message, details={"causes": [cause]})
     manager = world.HandManager(cluster, [model.setup, dataset.setup], recorder=FakeRecorder())
     manager.fail_next = denial
     cluster.create(manifest | {"metadata": manifest["metadata"] | {"annotations": {PAUSED: paused}}})

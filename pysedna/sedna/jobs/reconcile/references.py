@@ -71,8 +71,8 @@ class ReferenceReporter:
         try:
             update_status(context, self._recorder, seen, lambda stored: compute(stored, now))
         except InvalidError as error:
-            if not any(cause.get("field") for cause in error.causes):
-                raise  # a schema always names a field, so an admission policy has denied the write
+            if not error.violates_schema:
+                raise
             # The status is invalid if the cluster has upstream Sedna's Dataset CRD, which requires a number of samples.
             # Adding that number would not help, because the CRD has no field for conditions, so the API server would
             # drop them. An event is the only way left to report the problem.
