@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 
-from informers import ConflictError, InformersError
+from informers import ApiError, ConflictError, InformersError
 from informers.support import describe_exception
 from leaderelection import NotLeading
 from pysedna.controller.children import rejections
@@ -65,10 +65,13 @@ class ReportFailure:
         if write_error is not None and not is_temporary(write_error):
             # The server may have rejected the function's status changes. Try to report the failure without them.
             base = self._session.baseline.stored
-            write_error = self._try(lambda: self._session.write(failure, Change(base, base)))
+            second_error = self._try(lambda: self._session.write(failure, Change(base, base)))
+            # Invalid changes are given up. Denied changes still count as a failed write, because a denial may end.
+            if not (isinstance(write_error, ApiError) and write_error.denied):
+                write_error = second_error
         if write_error is not None and isinstance(error, TerminalError):
-            # The status write has failed, and a TerminalError is not retried, so the failure would never reach the
-            # status. Raise the error of the status write instead, so that the reconcile is retried.
+            # The status write has failed, and a TerminalError is not retried, so the status would never be
+            # complete. Raise the error of the status write instead, so that the reconcile is retried.
             raise write_error
 
     def _verdict_on(self, error: Exception, *, is_rejection: bool) -> Verdict:

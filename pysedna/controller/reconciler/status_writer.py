@@ -122,12 +122,23 @@ class StatusWriter:
         If an admission policy or webhook denies the write, this method also tries to store only `change`. The method
         then raises the denial, because a retry may be allowed.
         """
+        try:
+            self._write_what_fits_the_schema(change, report)
+        except InvalidError as error:
+            if not error.violates_schema and report is not None and change.old != change.new:
+                self._write_what_fits_the_schema(change, None)
+            raise
+
+    def _write_what_fits_the_schema(self, change: Change, report: Reporter | None) -> None:
+        """Find out by trial which of the library's fields the schema accepts. A denial ends the trial."""
         fields = self.fields.names
         try:
             self._write(change, report, fields)
         except InvalidError as error:
+            if not error.violates_schema:
+                raise
             if missing := _required_but_empty(error, self.baseline.decoded, change.new):
-                self.write(Change(change.old, change.new | missing), report)
+                self._write_what_fits_the_schema(Change(change.old, change.new | missing), report)
             elif not fields:
                 raise
             elif not (status.VERDICTS in fields and self._write_without_verdicts(change, report, error)):
@@ -142,9 +153,11 @@ class StatusWriter:
             return False
         try:
             self._write(change, report, self.fields.names - {status.VERDICTS})
-        except InvalidError:
+        except InvalidError as second_error:
+            if not second_error.violates_schema:
+                raise
             return False
-        self._give_up_or_raise({status.VERDICTS}, error)
+        self.fields.give_up({status.VERDICTS}, error)
         return True
 
     def _write_without_report(self, change: Change, error: InvalidError) -> None:
@@ -158,13 +171,7 @@ class StatusWriter:
         # the library's conditions, but go on setting lastTransitionTime in the function's conditions.
         elif status.CONDITIONS in rejected:
             rejected = rejected - {status.CONDITIONS} | {status.VERDICTS}
-        self._give_up_or_raise(rejected, error)
-
-    def _give_up_or_raise(self, fields: set[str], error: InvalidError) -> None:
-        """Stop writing fields that the schema rejects. Raise a denial, which says nothing about other writes."""
-        if not error.violates_schema:
-            raise error
-        self.fields.give_up(fields, error)
+        self.fields.give_up(rejected, error)
 
     def _write(self, change: Change, report: Reporter | None, fields: Collection[str]) -> None:
         owner, subresource = self.owner, status_subresource(self.owner.resource(self.client))

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from informers import InternalError, InvalidError, RequestTimeout, ServiceUnavailableError
-from pysedna.controller import Context, CustomResource, Result, Status, TemporaryError
+from informers import BadRequestError, InternalError, InvalidError, RequestTimeout, ServiceUnavailableError
+from pysedna.controller import Context, CustomResource, Result, Status, TemporaryError, TerminalError
 from pysedna.controller.helpers.changes import rebase
 from pysedna.testing import ControlPlane, FakeClient
 from tests.controller.children.apps import (
@@ -29,6 +29,7 @@ from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
 
 TEXT = {"type": "string"}
+DENIAL = 'admission webhook "a.example.com" denied the request: frozen'
 
 
 def record(*required: str, **properties: Json) -> Json:
@@ -42,6 +43,14 @@ def conditions(*required: str, **properties: Json) -> Json:
 def hand_written(cluster: Cluster, namespace: str, status: Json | None, *, subresource: bool = True) -> App:
     cluster.install_crds([definition(kind := new_kind(), status, subresource=subresource)])
     return App(cluster.client, namespace, kind)
+
+
+def failing_with(*errors: Exception) -> App:
+    """Return an object whose next patches fail with these errors, one error each."""
+    client = FakeClient(kinds=[definition()])
+    for error in errors:
+        client.fail_next("patch", APP[1], error)
+    return App(client)
 
 
 @pytest.fixture(params=[True, False], ids=["subresource", "no subresource"])
@@ -113,12 +122,34 @@ def test_a_policy_that_denies_the_conditions_fails_the_reconcile_but_loses_no_ch
 @pytest.mark.parametrize("field", ["status.conditions[0].type", "status.observedGeneration", "spec.size"])
 @pytest.mark.parametrize("changes", [{}, {"phase": "Done"}])
 def test_a_denial_by_a_webhook_fails_the_reconcile_even_if_it_names_a_field(field: str, changes: Json) -> None:
-    client = FakeClient(kinds=[definition()])
-    app, message = App(client), 'admission webhook "a.example.com" denied the request: frozen'
-    client.fail_next("patch", APP[1], InvalidError(message, details={"causes": [{"field": field}]}))
+    app = failing_with(InvalidError(DENIAL, details={"causes": [{"field": field}]}))
     with pytest.raises(InvalidError, match="frozen"):
         app.reconcile(lambda obj, context: obj["status"].update(changes))
     assert app.get().get("status", {}).get("phase") == changes.get("phase")
+
+
+def test_a_denial_fails_the_reconcile_even_after_the_schema_has_refused_ready() -> None:
+    refusal = InvalidError("unsupported value", details={"causes": [{"field": "status.conditions[0].type"}]})
+    with pytest.raises(InvalidError, match="frozen"):
+        failing_with(refusal, InvalidError(DENIAL)).reconcile(naming([]))
+
+
+def test_a_condition_that_is_stored_despite_a_denial_is_dated() -> None:
+    app, available = failing_with(InvalidError(DENIAL)), {"type": "Available", "status": "True"}
+    with pytest.raises(InvalidError, match="frozen"):
+        app.reconcile(lambda obj, context: obj["status"].update(conditions=[available]))
+    assert "lastTransitionTime" in condition(app.get(), "Available")
+
+
+def test_a_terminal_error_is_retried_if_the_status_changes_were_denied() -> None:
+    def reconcile(obj: Json, _: Context) -> None:
+        obj["status"]["phase"] = "Failed"
+        raise TerminalError("no such image")
+
+    app = failing_with(BadRequestError(DENIAL))
+    with pytest.raises(BadRequestError, match="frozen"):
+        app.reconcile(reconcile)
+    assert condition(app.get())["message"] == "no such image"
 
 
 def test_a_condition_is_dated_even_if_the_schema_refuses_ready(cluster: Cluster, namespace: str) -> None:
