@@ -170,7 +170,10 @@ class Sharded(Deployment):
         return leaderelection.Config(lease_duration, renew_deadline=0.75 * lease_duration, retry_period=0.5)
 
     def manager_options(self) -> dict[str, Any]:
-        return {"leader_election": LeaderElection(f"{self.world.near}/leader", self._config, sharded=True)}
+        # A short lease lets the faults move work between replicas. But on a busy machine, replicas lose such a lease
+        # again and again, and never come to rest. So outside the faults, a replacement gets the default durations.
+        config = leaderelection.Config() if self.ended and not self.network.is_faulty else self._config
+        return {"leader_election": LeaderElection(f"{self.world.near}/leader", config, sharded=True)}
 
     def disturb(self) -> None:
         action = self._dice.choice(("stop", "kill", "freeze", "scale"))
