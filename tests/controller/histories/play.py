@@ -56,7 +56,7 @@ class History:
             stack.callback(self._deployment.close)
             self._play(Judge(world, self._operator, self._deployment, user, witness, kept))
         counts = {"operations": user.operations, "faults": network.faults, "restarts": len(self._deployment.ended)}
-        counts |= {"kept": len(kept), "doubts": bool(kept)}
+        counts |= {"kept": len(kept), "doubts": 1 if kept else 0}
         return Ending(self._scenario.seed, self._scenario, world.problems, world.lines, counts)
 
     def _play(self, judge: Judge) -> None:
