@@ -20,6 +20,7 @@ MODULE = Path(__file__).parent / "clientgo"
 pytestmark = [
     pytest.mark.kube,
     pytest.mark.slow,
+    pytest.mark.watch_list,
     pytest.mark.timeout(900),  # the first build compiles client-go
 ]
 

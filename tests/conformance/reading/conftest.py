@@ -1,4 +1,4 @@
-"""Fixtures for reading tests: plain HTTP, which shows status codes, headers and bytes.
+"""Fixtures for reading tests.
 
 The tests share the clusters, so each uses its own namespace or definition.
 """
@@ -7,10 +7,8 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Iterator
-from contextlib import closing
 
 import pytest
-from kubernetes import config
 
 from informers.objects.views import Json
 from pysedna.testing.cluster import LocalCluster
@@ -23,14 +21,6 @@ def embedded_cluster() -> Iterator[LocalCluster]:
     """One for this folder, whose tests drop all watches and compact the history."""
     with LocalCluster(nodes=()) as cluster:
         yield cluster
-
-
-@pytest.fixture
-def api(cluster: Cluster) -> Iterator[Api]:
-    official = config.new_client_from_config(cluster.kubeconfig)
-    credentials = {each["key"]: each["value"] for each in official.configuration.auth_settings().values()}
-    with closing(Api(cluster.address, official.rest_client.pool_manager, credentials)) as api:
-        yield api
 
 
 @pytest.fixture

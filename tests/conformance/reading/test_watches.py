@@ -13,7 +13,6 @@ import urllib3
 
 from informers import ExpiredError, SharedInformer
 from informers.objects.views import Json
-from pysedna.testing import ControlPlane
 from pysedna.testing.cluster import LocalCluster
 from tests.conformance.manifests import unscheduled_pod
 from tests.support.api import Api
@@ -23,16 +22,6 @@ from tests.support.waiting import eventually
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 END = {"k8s.io/initial-events-end": "true"}
 LIST_FIRST = {"sendInitialEvents": "true", "resourceVersionMatch": "NotOlderThan"}
-
-
-@pytest.fixture(autouse=True)
-def skip_without_watch_list(request: pytest.FixtureRequest, api: Api, cluster: Cluster) -> None:
-    """Skip the tests marked `watch_list` if a real server says that it cannot stream lists."""
-    if request.node.get_closest_marker("watch_list") and isinstance(cluster, ControlPlane):
-        query = {**LIST_FIRST, "allowWatchBookmarks": "true"}
-        answer = api.watch("/api/v1/namespaces", **query).next()
-        if "RequestWatchProgress is disabled" in str(answer):
-            pytest.skip("this etcd is too old for WatchList; TEST_ASSET_ETCD selects another")
 
 
 def add(api: Api, path: str, name: str, **labels: str) -> str:
