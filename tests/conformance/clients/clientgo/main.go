@@ -26,21 +26,21 @@ type suite struct {
 	namespace string
 	typed     kubernetes.Interface
 	dynamic   dynamic.Interface
-	streamed  *atomic.Int32 // watches that were granted with sendInitialEvents
+	reads     *atomic.Int32 // the number of GET requests so far, without watches
 }
 
-// granted counts the streaming lists that the server agreed to: an informer that is refused one falls back in silence.
-type granted struct {
+// readCounter counts GET requests other than watches, which shows whether an informer fell back to a plain list.
+// The status of the watch does not show it, because a server may answer 200 and then send an error event.
+type readCounter struct {
 	http.RoundTripper
 	count *atomic.Int32
 }
 
-func (g granted) RoundTrip(request *http.Request) (*http.Response, error) {
-	response, err := g.RoundTripper.RoundTrip(request)
-	if err == nil && response.StatusCode == http.StatusOK && request.URL.Query().Get("sendInitialEvents") == "true" {
-		g.count.Add(1)
+func (c readCounter) RoundTrip(request *http.Request) (*http.Response, error) {
+	if request.Method == http.MethodGet && !request.URL.Query().Has("watch") {
+		c.count.Add(1)
 	}
-	return response, err
+	return c.RoundTripper.RoundTrip(request)
 }
 
 // must gives a value that was to be had without an error.
@@ -90,14 +90,14 @@ func main() {
 	flag.Parse()
 	config := must(clientcmd.BuildConfigFromFlags("", *kubeconfig))
 	config.QPS = -1 // no throttling of our own
-	streamed := &atomic.Int32{}
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return granted{next, streamed} })
+	reads := &atomic.Int32{}
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return readCounter{next, reads} })
 	s := suite{
 		Context:   context.Background(),
 		namespace: *namespace,
 		typed:     kubernetes.NewForConfigOrDie(config),
 		dynamic:   dynamic.NewForConfigOrDie(config),
-		streamed:  streamed,
+		reads:     reads,
 	}
 	for _, each := range rules {
 		if !s.holds(each.name, each.rule) {

@@ -77,13 +77,14 @@ func informs(s suite) {
 	factory := informers.NewSharedInformerFactoryWithOptions(s.typed, 0, informers.WithNamespace(s.namespace))
 	informer := factory.Core().V1().ConfigMaps()
 	lister := informer.Lister().ConfigMaps(s.namespace)
+	earlierReads := s.reads.Load()
 	factory.Start(ctx.Done())
 	defer factory.Shutdown()
 	defer stop()
 	for kind, synced := range factory.WaitForCacheSync(ctx.Done()) {
 		require(synced, "%v did not sync", kind)
 	}
-	require(s.streamed.Load() > 0, "the server granted no streaming list")
+	require(s.reads.Load() == earlierReads, "the informer fell back to a plain list")
 	must(lister.Get("before"))
 	must(s.configMaps().Create(s, configMap("after", "informed"), creation))
 	succeeds(s.configMaps().Delete(s, "before", deletion))
