@@ -346,7 +346,10 @@ class InvalidError(ApiError):
 
     @property
     def violates_schema(self) -> bool:
-        """Whether the schema of the kind has rejected a field. A denial or a failed JSON patch can also cause a 422."""
+        """Whether the server has rejected a field because the field does not fit the schema of the kind.
+
+        The value is False for the other causes of status 422, such as a denial or a failed JSON patch.
+        """
         return not self.denied and any(cause.get("field") for cause in self.causes)
 
 

@@ -130,7 +130,10 @@ class StatusWriter:
             raise
 
     def _write_what_fits_the_schema(self, change: Change, report: Reporter | None) -> None:
-        """Find out by trial which of the library's fields the schema accepts. A denial ends the trial."""
+        """Write the status. If the schema rejects it, add the required fields or leave out the library's fields.
+
+        A denial by a webhook or a policy says nothing about the schema, so the denial is raised at once.
+        """
         fields = self.fields.names
         try:
             self._write(change, report, fields)

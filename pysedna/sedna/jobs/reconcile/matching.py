@@ -27,7 +27,7 @@ def _make_room(newcomer: str, choices: Mapping[str, Sequence[str]], pod_of: Mapp
     If the newcomer takes the worker of another pod, that pod needs another worker, and so on. A breadth-first search
     finds the shortest such chain that ends at a free worker. If there is no such chain, the result is empty.
     """
-    # The chains to continue. Each has the pod that still needs a worker, and the moves that were made so far.
+    # Each entry is a pod that needs a worker, together with the changes to `pod_of` that have displaced the pod.
     displaced: deque[tuple[str, dict[str, str]]] = deque([(newcomer, {})])
     seen: set[str] = set()
     while displaced:
