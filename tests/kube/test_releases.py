@@ -192,7 +192,7 @@ class Operator:
             addon.setdefault("status", {})["version"] = self._version
 
         manager = Manager(client, name="addons", http=None)
-        owns = [Owns(kind, replace=kind[1] == "Job") for kind in site.kinds]
+        owns = [Owns(kind, replace=kind[1] == "Job", trusted_namespaces=ALL_NAMESPACES) for kind in site.kinds]
         manager.reconciler(site.kind, reconcile, owns=owns, name=site.name)
         for each in manifests:
             if each["apiVersion"] == "rbac.authorization.k8s.io/v1":

@@ -513,7 +513,11 @@ def test_held_pods_in_another_namespace_go_with_their_owner_only_after_a_cascade
 ) -> None:
     def step(new: Json, **options: Any) -> Any:
         outside = new | {"metadata": {"name": "b", "namespace": db.namespace}}
-        owner.reconcile(naming([outside]), Owns(STATEFUL_SET, replace=True, namespaces=[db.namespace]), **options)
+        owner.reconcile(
+            naming([outside]),
+            Owns(STATEFUL_SET, replace=True, namespaces=[db.namespace], trusted_namespaces=[db.namespace]),
+            **options,
+        )
         return next((each for each in db.all(STATEFUL_SET) if each.name == "b"), None)
 
     def pods() -> set[str]:

@@ -36,6 +36,7 @@ Invariants:
 - Every write to a child has a precondition. An update or deletion succeeds only if the child still has the
   resourceVersion that we saw when we planned the write. A creation succeeds only if the child does not exist. A stale
   cache can therefore cause a conflict, but cannot make us overwrite or delete another owner's object.
+- An object in a namespace that the owner does not trust is never read or written as a child, see `owned`.
 - An unchanged manifest is not applied again, unless another client has changed or removed one of our fields.
 - If a child has the annotation pysedna.io/paused, we do not delete the child or write its content, see `pause`.
 - Replacing a child never deletes a PersistentVolumeClaim, a PersistentVolume, a Namespace or a CRD.

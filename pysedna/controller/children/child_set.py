@@ -347,6 +347,11 @@ class ChildSet:
             normalize=rules.normalize,
             confidential_field=rules.confidential_field,
         )
+        if not owned.trusts(namespace := result.id.key.namespace, owner=self.owner.obj.key):
+            raise ValueError(
+                f"{result.id} cannot be a child of {self.owner.latest}, because its namespace is not trusted: "
+                f'add "{namespace}" to Owns({result.id.kind}, trusted_namespaces=[...])'
+            )
         if not owned.cache.covers(result.id.key):
             raise ValueError(f"the namespace of {result.id} is not watched: add it to Owns(..., namespaces=)")
         if (read := self._origin(result, data.get("metadata") or {})) is not None:

@@ -45,7 +45,7 @@ def _search(client: ChildClient, kind: tuple[str, str]) -> Iterator[Object]:
     The list request asks only for metadata, so the data of unrelated Secrets is never loaded.
     """
     owner, resource = client.owner.latest, client.resource(kind)
-    owns, cache = client.owner.engine.kinds[kind]
+    owns, cache = owned = client.owner.engine.kinds[kind]
     if cache.is_absent():
         return
     labels = ",".join(filter(None, [f"!{tracking.CONTROLLER}", str(owns.labels or "")]))
@@ -53,7 +53,8 @@ def _search(client: ChildClient, kind: tuple[str, str]) -> Iterator[Object]:
         for listed in resource.iterate(
             namespace=namespace or None, label_selector=labels, field_selector=cache.options.fields, metadata_only=True
         ):
-            child = get_live(resource, listed.key) if owner.is_referenced_by(listed) else None
+            is_candidate = owner.is_referenced_by(listed) and owned.trusts(listed.namespace, owner=owner.obj.key)
+            child = get_live(resource, listed.key) if is_candidate else None
             if child is not None and tracking.relation(child, owner) is Relation.HANDED_OVER:
                 yield child
 

@@ -3,6 +3,10 @@
 The caches select objects by our label, so that a reconciler that owns Secrets does not load every Secret of the
 cluster. An object that has lost the label is found again only if a reconcile declares a child of that name. So if a
 user removes the label from a child that is no longer desired, the reconciler leaves that object alone.
+
+Whoever can write in a namespace can give an object there any label, annotation or owner reference. So these prove
+nothing unless the owner trusts the object's namespace. `OwnedKind.trusts` has the rule, and `OwnedKinds` returns no
+object that fails it.
 """
 
 from __future__ import annotations
@@ -22,7 +26,7 @@ from pysedna.controller.children.tracking import Owner
 from pysedna.controller.loop.caches import Cache
 from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.loop.predicates import all_of, any_of
-from pysedna.controller.loop.watches import Owns, Watch
+from pysedna.controller.loop.watches import ALL_NAMESPACES, Owns, Watch
 
 _NAMESPACE = ("v1", "Namespace")
 _INDEX = "pysedna.io/by-owner"
@@ -34,6 +38,27 @@ class OwnedKind(NamedTuple):
 
     owns: Owns
     cache: Cache
+
+    def trusts(self, namespace: str, *, owner: ObjectKey) -> bool:
+        """Return whether an object of this kind in `namespace` ("" if cluster-scoped) may be a child of `owner`."""
+        declared = self.owns.trusted_namespaces
+        if namespace in ("", owner.namespace) or declared == ALL_NAMESPACES:
+            return True
+        return namespace in declared if declared else not owner.namespace
+
+    def candidates(self, owner: Object, *, needs_all: bool) -> Iterator[Object]:
+        """Yield the cached objects in trusted namespaces that name `owner` in a reference or in their annotations.
+
+        :param needs_all: wait for the cache of every trusted namespace, and raise if such a namespace cannot be read
+        """
+        informer, is_trusted = self.cache.informer, partial(self.trusts, owner=owner.key)
+        for value in (owner.uid, str(owner.key)):
+            if needs_all and informer.namespaces:
+                for namespace in filter(is_trusted, informer.namespaces):
+                    yield from informer.lister.by_index(_INDEX, value, namespace=namespace)
+            else:
+                found = (informer.lister if needs_all else self.cache).by_index(_INDEX, value)
+                yield from (child for child in found if is_trusted(child.namespace))
 
     def cached(self, key: ObjectKey) -> Object | None:
         """Return an object of this kind, if the cache has it."""
@@ -83,7 +108,8 @@ class OwnedKinds:
         self._siblings = siblings
         self._reconciler, self._owners, self._adopt = reconciler, owners, adopt
         self._enqueue = enqueue
-        self._own_versions = {kind_of(child.kind): OwnVersions(self._enqueue_owners) for child in owns}
+        kinds = [kind_of(child.kind) for child in owns]
+        self._own_versions = {kind: OwnVersions(partial(self._enqueue_owners, kind)) for kind in kinds}
         self.watches = [*map(self._watch, owns)]
         self._kinds: dict[tuple[str, str], OwnedKind] = {
             kind_of(child.kind): OwnedKind(child, cache_of(watch))
@@ -120,36 +146,27 @@ class OwnedKinds:
         # fine, because a missed child triggers another reconcile when it arrives in the cache. But an owner that is
         # being deleted may be gone before that reconcile, and so may a Namespace that we prune.
         kinds = self._kinds.values() if kind is None else [self[kind]]
-        found = self._by_uid(owner, kinds, needs_all=owner.is_deleted and not may_miss)
+        found = _by_uid(owner, kinds, needs_all=owner.is_deleted and not may_miss)
         if kind is None and _NAMESPACE in self._kinds:
             ours = {child.obj.name for child in found.values() if child.obj.kind == _NAMESPACE[1]}
             for sibling in (each for each in self._siblings if ours and each is not self):
                 served = [owned for owned in sibling._kinds.values() if not owned.cache.is_absent()]
-                for uid, child in sibling._by_uid(owner, served, needs_all=not may_miss).items():
+                for uid, child in _by_uid(owner, served, needs_all=not may_miss).items():
                     if child.obj.namespace in ours and child.retention is Retention.KEEP:
                         found.setdefault(uid, child)
         return [*found.values()]
 
-    def _by_uid(self, owner: Owner, kinds: Iterable[OwnedKind], *, needs_all: bool) -> dict[str, Stored]:
-        """Look the children up. With `needs_all`, wait for every namespace, and raise if one cannot be read."""
-        found: dict[str, Stored] = {}  # a kind may be cached in two API versions
-        for owned in kinds:
-            by_index = (owned.cache.informer.lister if needs_all else owned.cache).by_index
-            for child in (*by_index(_INDEX, owner.obj.uid), *by_index(_INDEX, str(owner.obj.key))):
-                found.setdefault(child.uid, Stored(child, owned.owns))
-        return found
-
     def left_behind(self) -> dict[str, list[ObjectKey]]:
         """Return, by kind, the former owner of each child that has the label `tracking.LEFT_BEHIND`. Thread-safe."""
-        found = {kind[1]: owned.cache.by_index(_INDEX, _LEFT_BEHIND) for kind, owned in self._kinds.items()}
-        return {
-            kind: [
-                tracking.owner_key(child) or child.key
-                for child in children
-                if child.labels.get(tracking.CONTROLLER) == self._reconciler
-            ]
-            for kind, children in found.items()
-        }
+
+        def former_owners(owned: OwnedKind) -> Iterator[ObjectKey]:
+            for child in owned.cache.by_index(_INDEX, _LEFT_BEHIND):
+                owner = tracking.owner_key(child) or child.key
+                is_ours = child.labels.get(tracking.CONTROLLER) == self._reconciler
+                if is_ours and owned.trusts(child.namespace, owner=owner):
+                    yield owner
+
+        return {kind[1]: [*former_owners(owned)] for kind, owned in self._kinds.items()}
 
     def write_quietly(
         self, owner: Object, kind: GroupVersionKind, key: ObjectKey, version: str, send: Callable[[], Object]
@@ -158,7 +175,7 @@ class OwnedKinds:
         written = self._own_versions[kind].write(key, version, send)
         if written.resource_version != version and any(each.uid != owner.uid for each in written.owner_references):
             # Dropping the watch event also hides this write from the child's other owners, so queue them here.
-            for other in set(self._owner_keys(written)) - {owner.key}:
+            for other in set(self._owner_keys(kind, written)) - {owner.key}:
                 self._enqueue(other)
         return written
 
@@ -166,14 +183,15 @@ class OwnedKinds:
         selectors = ["" if self._adopt else f"{tracking.CONTROLLER}={self._reconciler}", str(child.labels or "")]
         options = child.keywords() | {"labels": ",".join(filter(None, selectors)) or None, "managed_fields": True}
         predicates = [any_of(pause_changed, keep_changed, all_of(*child.predicates))] if child.predicates else []
-        is_foreign = partial(_is_foreign, self._own_versions[kind_of(child.kind)])
-        return Watch(child.kind, self._owner_keys, [is_foreign, *predicates], **options)
+        kind = kind_of(child.kind)
+        is_foreign = partial(_is_foreign, self._own_versions[kind])
+        return Watch(child.kind, partial(self._owner_keys, kind), [is_foreign, *predicates], **options)
 
-    def _enqueue_owners(self, child: Object) -> None:
-        for key in self._owner_keys(child):
+    def _enqueue_owners(self, kind: GroupVersionKind, child: Object) -> None:
+        for key in self._owner_keys(kind, child):
             self._enqueue(key)
 
-    def _owner_keys(self, child: Object) -> list[ObjectKey]:
+    def _owner_keys(self, kind: GroupVersionKind, child: Object) -> list[ObjectKey]:
         keys = [key] if (key := tracking.owner_key(child)) else []
         if child.annotations.get(tracking.CONTROLLER, self._reconciler) != self._reconciler:
             return []
@@ -183,7 +201,16 @@ class OwnedKinds:
                 # An owner reference does not say whether the owner is namespaced or cluster-scoped. So try the owner's
                 # name both with and without a namespace.
                 keys += filter(self._owners.has, {ObjectKey(space, reference.name) for space in (child.namespace, "")})
-        return keys
+        return [key for key in keys if self._kinds[kind].trusts(child.namespace, owner=key)]
+
+
+def _by_uid(owner: Owner, kinds: Iterable[OwnedKind], *, needs_all: bool) -> dict[str, Stored]:
+    """Return the results of `OwnedKind.candidates` by uid, because a kind may be cached in two API versions."""
+    found: dict[str, Stored] = {}
+    for owned in kinds:
+        for child in owned.candidates(owner.obj, needs_all=needs_all):
+            found.setdefault(child.uid, Stored(child, owned.owns))
+    return found
 
 
 def _is_foreign(versions: OwnVersions, event: Event) -> bool:

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, NoReturn
 
-from informers import ApiError, InformersError, Json, Object, ResourceInfo
+from informers import ApiError, InformersError, Json, Object, ObjectKey, ResourceInfo
 from informers.support import describe_exception
 from pysedna.controller.children import tracking
 from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.owned import OwnedKind
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.diff.changes import Change, Redact, change_of, rejection_of
@@ -132,20 +133,27 @@ class Runner:
         # The client adds the results of earlier dry runs to each list response. Discard these results, so that the
         # lists below contain only children that really exist.
         self._dry_run.recording = Recording()
-        names: dict[str, set[str]] = {target.obj.uid: set() for target in targets}
+        owners = {target.obj.uid: target.obj.key for target in targets}
+        names: dict[str, set[str]] = {uid: set() for uid in owners}
         ours = {each.name for each in self._controllers}
-        for controller in self._controllers:
-            for cache in controller.caches[1:] if isinstance(controller.reconciler, ObjectReconciler) else ():
-                resource = self._manager.client.resource(cache.kind)
-                for namespace in cache.informer.namespaces or [None]:
-                    # Ignore errors. The names are only a hint for the user, so an incomplete list does no harm.
-                    with suppress(ApiError, ValueError):
-                        for child in resource.iterate(
-                            namespace=namespace, label_selector=tracking.CONTROLLER, metadata_only=True
-                        ):
-                            uid = child.annotations.get(tracking.OWNER_UID, "")
-                            names.get(uid, set()).add(child.labels[tracking.CONTROLLER])
+        for reconciler in (each.reconciler for each in self._controllers):
+            if isinstance(reconciler, ObjectReconciler):
+                kinds = reconciler.shared.engine.kinds
+                for kind in kinds:
+                    for uid, name in self._managed_children(kinds[kind], owners):
+                        names[uid].add(name)
         return sorted({name for found in names.values() if found.isdisjoint(ours) for name in found})
+
+    def _managed_children(self, owned: OwnedKind, owners: Mapping[str, ObjectKey]) -> Iterator[tuple[str, str]]:
+        """Yield the owner's uid and the reconciler's name for each child of the `owners`, which are given by uid."""
+        resource = self._manager.client.resource(owned.cache.kind)
+        for space in owned.cache.informer.namespaces or [None]:
+            # Ignore errors. The names are only a hint for the user, so an incomplete list does no harm.
+            with suppress(ApiError, ValueError):
+                for child in resource.iterate(namespace=space, label_selector=tracking.CONTROLLER, metadata_only=True):
+                    uid = child.annotations.get(tracking.OWNER_UID, "")
+                    if uid in owners and owned.trusts(child.namespace, owner=owners[uid]):
+                        yield uid, child.labels[tracking.CONTROLLER]
 
     def _try(self, target: Target, status: Json | None) -> tuple[Preview, Json | None]:
         """Reconcile an object once as a dry run, with `status` instead of its stored status if `status` is given.

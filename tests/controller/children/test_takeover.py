@@ -318,7 +318,7 @@ def test_a_removed_password_goes_after_a_reset_of_the_managed_fields(site: Site,
 def test_an_object_in_another_namespace_is_handed_over_with_an_annotation(site: Site, elsewhere: Site) -> None:
     before = elsewhere.create(child(MAP, data={"old": "1", "new": "1"}))
     children = [child(MAP, {"namespace": elsewhere.namespace}, data={"new": "2"})]
-    owns = [Owns(MAP, namespaces=ALL_NAMESPACES)]
+    owns = [Owns(MAP, namespaces=ALL_NAMESPACES, trusted_namespaces=ALL_NAMESPACES)]
     with pytest.raises(OwnershipConflict, match=f"with the annotation pysedna.io/owner={site.namespace}/a\\. "):
         site.apply(children, owns)
     elsewhere.patch(MAP, {"annotations": {"pysedna.io/owner": f"{site.namespace}/a"}})

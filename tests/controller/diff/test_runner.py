@@ -218,7 +218,7 @@ def test_children_are_new_if_their_namespace_or_crd_does_not_exist_yet(site: Sit
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
     names = {"kind": "Gadget", "plural": "gadgets"}
     spec = {"group": "diff.example.com", "names": names, "scope": "Namespaced", "versions": [version]}
-    site.owns = [CRD, GADGET, NAMESPACE, SECRET]
+    site.owns = [CRD, NAMESPACE, *(Owns(kind, trusted_namespaces=["fresh"]) for kind in (GADGET, SECRET))]
     desired = [child(CRD, "gadgets.diff.example.com", spec=spec), child(NAMESPACE, "fresh")]
     desired += [child(SECRET, "login", "fresh"), child(GADGET, "first", "fresh")]
     assert outline(site.preview(children(desired))) == [f"create {c['kind']} {c['metadata']['name']}" for c in desired]

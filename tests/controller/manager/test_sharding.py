@@ -11,7 +11,7 @@ import pytest
 
 from informers import ForbiddenError, ObjectKey
 from leaderelection import Config, NotLeading, bucket_of
-from pysedna.controller import CacheOptions, LeaderElection, LeadershipLost, Manager, Watch
+from pysedna.controller import CacheOptions, LeaderElection, LeadershipLost, Manager, Owns, Watch
 from pysedna.testing import FakeClient
 from tests.support.silence import Network
 from tests.support.waiting import TIMEOUT, eventually
@@ -163,7 +163,7 @@ def test_a_deletion_that_was_seen_while_another_replica_had_the_key_counts_as_ev
             context.apply_children([{"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": "other"}}])
 
     first, secrets = replica(client, "a"), client.resource(SECRET)
-    controller = first.reconciler(CONFIG_MAP, reconcile, owns=[SECRET])
+    controller = first.reconciler(CONFIG_MAP, reconcile, owns=[Owns(SECRET, trusted_namespaces=["other"])])
     run(first)
     eventually(lambda: secrets.list().items)
     running = run(idle := replica(client, "b"))

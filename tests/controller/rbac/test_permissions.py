@@ -91,7 +91,9 @@ CASES: dict[str, tuple[Setup, set[str]]] = {
         {"get,list,watch,patch apps", EVENTS, STATUS, f"{CHILD} nodes"},
     ),
     "a child in other namespaces may need either": (
-        lambda manager: manager.reconciler(App, nothing, owns=[Owns(SECRET, namespaces=["vault"])]),
+        lambda manager: manager.reconciler(
+            App, nothing, owns=[Owns(SECRET, namespaces=["vault"], trusted_namespaces=["vault"])]
+        ),
         {"get,list,watch,patch apps", EVENTS, STATUS, BLOCK, f"{CHILD} secrets in vault"},
     ),
     "a watch of metadata does not read objects": (

@@ -281,7 +281,7 @@ def test_the_search_for_late_children_spares_a_stateful_set_that_the_cleanup_has
 ) -> None:
     outside = database(persistentVolumeClaimRetentionPolicy={"whenDeleted": "Delete"})
     reconcile = naming([outside | {"metadata": {"namespace": "kube-public"}}])
-    owns = [Owns(STATEFUL_SET, namespaces=["kube-public"])]
+    owns = [Owns(STATEFUL_SET, namespaces=["kube-public"], trusted_namespaces=["kube-public"])]
     programs.start(APP, reconcile, owns=owns, manages=lambda obj: "spec" not in obj)
     lose_the_answer_to_the_next_creation(programs, STATEFUL_SET)
     programs.settle()
@@ -324,7 +324,9 @@ def test_a_namespace_is_kept_for_the_kept_child_of_another_reconciler(app: App, 
             APP, naming([child(namespace, "data")]), owns=owns, name="a", manages=lambda obj: "spec" not in obj
         )
         kept = child(MAP) | {"metadata": {"namespace": "data"}}
-        manager.reconciler(APP, naming([kept]), owns=[Owns(MAP, keep=True, namespaces=["data"])], name="b")
+        manager.reconciler(
+            APP, naming([kept]), owns=[Owns(MAP, keep=True, namespaces=["data"], trusted_namespaces=["data"])], name="b"
+        )
 
     namespace = ("v1", "Namespace")
     for name in "ab":

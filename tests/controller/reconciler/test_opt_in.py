@@ -153,7 +153,7 @@ def test_a_deletion_that_may_have_been_an_orphaning_deletes_no_claims_after_an_o
 ) -> None:
     outside = database(persistentVolumeClaimRetentionPolicy={"whenDeleted": policy})
     reconcile = naming([outside | {"metadata": {"namespace": "kube-public"}}])
-    owns = Owns(STATEFUL_SET, namespaces=["kube-public"])
+    owns = Owns(STATEFUL_SET, namespaces=["kube-public"], trusted_namespaces=["kube-public"])
     app.edit(APP, OPT_IN)
     app.reconcile(reconcile, owns, manages=has_label)
     app.client.resource(APP).delete(app.key)

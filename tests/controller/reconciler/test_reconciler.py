@@ -271,7 +271,9 @@ def test_a_change_of_an_immutable_field_says_what_to_do(world: World) -> None:
 def test_children_without_an_owner_reference_are_removed_by_the_finalizer(world: World) -> None:
     name = world.namespace
     children = [child(ROLE, name), child(MAP, metadata={"name": name, "namespace": "default"})]
-    world.start(applying(lambda size: children), ROLE, Owns(MAP, namespaces=["default"]))
+    world.start(
+        applying(lambda size: children), ROLE, Owns(MAP, namespaces=["default"], trusted_namespaces=["default"])
+    )
 
     def found() -> list[Object]:
         lists = [world.resource(kind).list(field_selector=f"metadata.name={name}") for kind in (ROLE, MAP)]
