@@ -6,6 +6,7 @@ StatefulSet is in the package `kinds.stateful_set`.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Literal
 
 from informers import GroupVersionKind, Json, Object
@@ -26,7 +27,10 @@ def deletes_claims(spec: JsonView, when: Literal["whenDeleted", "whenScaled"] = 
 
 
 def ordinals(spec: JsonView) -> range:
-    """Return the ordinals of the pods that a StatefulSet with this spec should have."""
+    """Return the ordinals of the pods that a StatefulSet with this spec should have.
+
+    A user may ask for two billion replicas, so do not iterate over the result.
+    """
     start = int(spec.get("ordinals", {}).get("start", 0))
     return range(start, start + spec.get("replicas", 1))
 
@@ -45,6 +49,16 @@ def ordinal_of(name: str, pod: Object) -> int | None:
     """Return the ordinal of `pod`, or None if no pod of the StatefulSet `name` can have the name of `pod`."""
     prefix, _, ordinal = pod.name.rpartition("-")
     return int(ordinal) if prefix == name and ordinal.isdecimal() else None
+
+
+def by_ordinal(prefix: str, objects: Iterable[Object]) -> dict[int, Object]:
+    """Return the pods or claims that are named PREFIX-ORDINAL, in ascending order of their ordinals."""
+    found = {
+        ordinal: obj
+        for obj in objects
+        if (ordinal := ordinal_of(prefix, obj)) is not None and obj.name == pod_name(prefix, ordinal)  # not "db-01"
+    }
+    return {ordinal: found[ordinal] for ordinal in sorted(found)}
 
 
 def revision_of(pod: Object) -> str:

@@ -11,6 +11,7 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import islice, pairwise
 
 from informers import Json, Object
 from informers.objects import TRAITS
@@ -18,8 +19,8 @@ from pysedna.controller.children.kinds import rules_for
 from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.retention import DATA, runs_pods
 from pysedna.controller.children.stateful_sets import (
+    by_ordinal,
     deletes_claims,
-    ordinal_of,
     ordinals,
     partition,
     pod_name,
@@ -143,8 +144,9 @@ def _of_creation(child: ChildId, new: Json, pods: Sequence[Object]) -> Effects:
     from a backup can leave such objects behind.
     """
     if child[:2] == STATEFUL_SET:
-        running = set(_by_ordinal(child, [pod for pod in pods if pod.controller is None]))
-        restart = {Effect.RESTART: _ADOPTED} if any(_is_released(new, each) for each in running) else {}
+        ownerless = by_ordinal(child.key.name, [pod for pod in pods if pod.controller is None])
+        running = [range(ordinal, ordinal + 1) for ordinal in ownerless]
+        restart = {Effect.RESTART: _ADOPTED} if any(_is_released(new, each) for each in ownerless) else {}
         return restart | _of_scaling(child, new, running)
     if child.kind == "Deployment":  # a Deployment adopts ReplicaSets, whose names start with the Deployment's name
         adopted = [pod for pod in pods if pod.controller and pod.controller.name.rpartition("-")[0] == child.key.name]
@@ -165,14 +167,15 @@ def _of_deletion(child: ChildId, entry: RecordedObject, dependents: Dependents) 
     elif old.get("replicas") != 0 or before.get("status", {}).get("replicas"):
         result = {Effect.RESTART if new and new.get("replicas") != 0 else Effect.STOP: ""}
         if new and child[:2] == STATEFUL_SET:
-            result |= _of_scaling(child, new, {*ordinals(old), *_by_ordinal(child, dependents.pods)})
+            result |= _of_scaling(child, new, _running(old, new, by_ordinal(child.key.name, dependents.pods)))
     if not is_orphaning and templates(old) and deletes_claims(old):
         result[Effect.DELETE_DATA] = "its retention policy has whenDeleted: Delete"
     # The retention policy is Retain, but it may have been Delete earlier. The policy Delete makes the StatefulSet the
     # owner of its PersistentVolumeClaims. After a switch to Retain, Kubernetes removes these owner references with a
     # delay, and never from a claim that has no pod. A claim that keeps the reference is deleted with the StatefulSet.
     elif not is_orphaning and (owned := [each.name for each in dependents.claims if _is_owned(each, before)]):
-        result[Effect.DELETE_DATA] = f"the garbage collector deletes the claims that it still owns: {_some(owned)}"
+        names = _some(owned, len(owned))
+        result[Effect.DELETE_DATA] = f"the garbage collector deletes the claims that it still owns: {names}"
     elif templates(old) and Effect.DELETE_DATA not in result:
         result[Effect.KEEP_CLAIMS] = ""
     return result
@@ -181,7 +184,7 @@ def _of_deletion(child: ChildId, entry: RecordedObject, dependents: Dependents) 
 def _of_update(child: ChildId, before: Json, new: Json, pods: Sequence[Object]) -> Effects:
     old = before["spec"]
     if child[:2] == STATEFUL_SET:
-        return _of_stateful_set(child, before, new, _by_ordinal(child, pods))
+        return _of_stateful_set(child, before, new, by_ordinal(child.key.name, pods))
     if child.kind == "Pod":
         return {Effect.RESTART: ""} if _images(old) != _images(new) else {}
     result = _of_rollout(before, new) if child[:2] in _ROLLING else {}
@@ -252,26 +255,38 @@ def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Ob
         # partition, the new pod gets the old revision.
         return not _is_released(old, ordinal) and current_revision != update_revision
 
-    running = {*ordinals(old), *pods}
-    released = [ordinal for ordinal in sorted(running) if _is_released(new, ordinal)]
+    running = _running(old, new, pods)
+    released = [group for group in running if _is_released(new, group.start)]
     result: Effects = {}
     if released and old["template"] != new["template"]:
         result[Effect.RESTART] = ""
-    elif outdated := [pod_name(child.key.name, ordinal) for ordinal in released if is_outdated(ordinal)]:
-        result[Effect.RESTART] = _RELEASED.format(_some(outdated))
+    elif outdated := [group for group in released if is_outdated(group.start)]:
+        result[Effect.RESTART] = _RELEASED.format(_some_pods(child, outdated))
     return result | _of_scaling(child, new, running)
 
 
-def _of_scaling(child: ChildId, new: Json, running: set[int]) -> Effects:
+def _running(old: Json, new: Json, pods: dict[int, Object]) -> list[range]:
+    """Return the ordinals that have a pod or are about to get one, in groups that the change affects in the same way.
+
+    A spec may ask for two billion replicas, so we look only at the first ordinal of each group.
+    """
+    borders = {*pods, *(ordinal + 1 for ordinal in pods)}
+    for spec in (old, new):
+        borders |= {ordinals(spec).start, ordinals(spec).start + partition(spec), ordinals(spec).stop}
+    return [range(start, stop) for start, stop in pairwise(sorted(borders)) if start in pods or start in ordinals(old)]
+
+
+def _of_scaling(child: ChildId, new: Json, running: Sequence[range]) -> Effects:
     """Return what happens to the pods outside the new range of ordinals, and to their PersistentVolumeClaims.
 
     When a StatefulSet with ``whenScaled: Delete`` is scaled down, Kubernetes makes each surplus pod the owner of that
     pod's claims. The garbage collector then deletes the claims together with the pod. This works for a pod that is
     running or terminating. The claims of a pod that is already gone are kept, even if the policy changes to Delete.
     """
-    removed = [pod_name(child.key.name, ordinal) for ordinal in sorted(running) if ordinal not in ordinals(new)]
+    removed = [group for group in running if group.start not in ordinals(new)]
     if removed and templates(new) and deletes_claims(new, "whenScaled"):
-        return {Effect.STOP: "", Effect.DELETE_DATA: f"whenScaled: Delete deletes the claims of {_some(removed)}"}
+        reason = f"whenScaled: Delete deletes the claims of {_some_pods(child, removed)}"
+        return {Effect.STOP: "", Effect.DELETE_DATA: reason}
     return {Effect.STOP: ""} if removed else {}
 
 
@@ -280,13 +295,13 @@ def _is_released(spec: Json, ordinal: int) -> bool:
     return not _is_held(spec) and ordinal in ordinals(spec)[partition(spec) :]
 
 
-def _by_ordinal(child: ChildId, pods: Iterable[Object]) -> dict[int, Object]:
-    return {ordinal: pod for pod in pods if (ordinal := ordinal_of(child.key.name, pod)) is not None}
-
-
 def _is_owned(claim: Object, owner: Json) -> bool:
     return any(reference.uid == owner["metadata"]["uid"] for reference in claim.owner_references)
 
 
-def _some(names: Sequence[str]) -> str:
-    return ", ".join(names[:_NAMED]) + (f" and {len(names) - _NAMED} more" if len(names) > _NAMED else "")
+def _some_pods(child: ChildId, groups: Sequence[range]) -> str:
+    return _some((pod_name(child.key.name, ordinal) for group in groups for ordinal in group), sum(map(len, groups)))
+
+
+def _some(names: Iterable[str], count: int) -> str:
+    return ", ".join(islice(names, _NAMED)) + (f" and {count - _NAMED} more" if count > _NAMED else "")

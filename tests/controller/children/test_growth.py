@@ -190,3 +190,18 @@ def test_a_claim_that_admission_has_rounded_up_is_no_shrinkage(db: Database) -> 
 def test_a_size_is_written_as_the_server_stores_it(size: str, stored: str) -> None:
     normalize_sizes(manifest := database(claim(size=size)))
     assert manifest == database(claim(size=stored))
+
+
+def test_the_number_of_requests_does_not_depend_on_the_number_of_replicas() -> None:
+    def requests(replicas: int) -> int:
+        app, manifest = App(client := FakeClient(kinds=[definition()])), database(claim())
+        manifest["spec"]["replicas"] = replicas
+        app.apply([manifest], replace=True)
+        return sum(action.kind in ("Pod", CLAIM.kind) for action in client.actions)
+
+    assert requests(1000) == requests(1)
+
+
+def test_a_size_beyond_the_range_of_kubernetes_is_rejected_before_it_is_converted(db: Database) -> None:
+    db.resize("1e99999")
+    assert "needs a size such as 20Gi, not '1e99999'" in db.message()

@@ -164,3 +164,8 @@ def test_updates_of_other_workloads(kind: str, old: Json, status: Json, change: 
 def test_deletions_and_jobs(kind: str, before: Any, after: Any, is_deleted: bool, expected: list[Effect]) -> None:
     group, _, name = kind.partition("/")
     assert [*effects(ChildId(group, name, SET.key), RecordedObject(before, after, is_deleted))] == expected
+
+
+def test_replicas_are_counted_without_going_through_them() -> None:
+    entry = RecordedObject(stored(SCALED | {"replicas": 2_000_000_000}), stored(SCALED | {"replicas": 1}))
+    assert effects(SET, entry, pods("nnn"))[DATA].endswith("db-1, db-2, db-3, db-4, db-5 and 1999999994 more")

@@ -23,7 +23,6 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from itertools import count
 
 from informers import (
     ApiError,
@@ -49,7 +48,14 @@ from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retention import Retention, retention
-from pysedna.controller.children.stateful_sets import STATEFUL_SET, deletes_claims, ordinals, pod_name, templates
+from pysedna.controller.children.stateful_sets import (
+    STATEFUL_SET,
+    by_ordinal,
+    deletes_claims,
+    ordinals,
+    pod_name,
+    templates,
+)
 from pysedna.controller.children.tracking import DIGEST, HELD_FOR, REPLACING, ChildId
 from pysedna.controller.errors import ControllerError, TemporaryError
 from pysedna.controller.loop.caches import get_live
@@ -58,6 +64,8 @@ from pysedna.controller.loop.watches import Owns
 # Pods and claims are not watched, and some changes to them do not show in the status of their StatefulSet. So while we
 # wait for them, we poll at growing intervals.
 _FIRST_POLL, _LONGEST_POLL = 1.0, 30.0  # seconds
+# How many interrupted replacements one reconcile cleans up. A user can list thousands in the owner's annotation.
+_CLEANUPS = 20
 _POD_OF_ANY_SET = "statefulset.kubernetes.io/pod-name"  # a label that the StatefulSet controller gives to each pod
 
 
@@ -208,7 +216,10 @@ class StatefulSetRules(KindRules):
         return succession.saved_in(revision, self._owner.latest)
 
     def _recorded(self) -> set[ObjectKey]:
-        return succession.recorded(self._owner.obj, self._owner.engine.name)
+        """Return the StatefulSets that are being replaced, according to an annotation that users can edit."""
+        owner, kinds = self._owner.obj, self._owner.engine.kinds
+        keys = succession.recorded(owner, self._owner.engine.name) if STATEFUL_SET in kinds else set()
+        return {key for key in keys if kinds[STATEFUL_SET].trusts(key.namespace, owner=owner.key)}
 
     def _record(self, key: ObjectKey, *, is_replaced: bool) -> None:
         self._owner.update(partial(succession.recording, self._owner.engine.name, key, is_replaced))
@@ -231,9 +242,10 @@ class StatefulSetRules(KindRules):
         """Raise if the replacement would lower the size in a claim template below the size of an existing claim."""
         if ("spec", "volumeClaimTemplates") in changes.unchanged(child, stored):
             return  # our claim templates are unchanged, so only admission control can have changed the stored sizes
-        for template, stored_template, _, claim in self._claims(child, stored):
-            if claim is not None and claims.size(template) < min(claims.size(stored_template), claims.size(claim)):
-                raise claims.shrinkage(claim, template)
+        for template, stored_template, existing in self._volumes(child, stored):
+            for claim in existing.values():
+                if claims.size(template) < min(claims.size(stored_template), claims.size(claim)):
+                    raise claims.shrinkage(claim, template)
 
     def _wait_until_replaceable(self, child: Desired, stored: Object, new_spec: Json) -> None:
         self._correct_status(stored)
@@ -263,11 +275,10 @@ class StatefulSetRules(KindRules):
         The StatefulSet controller also removes these references, but it might not have processed every claim yet.
         """
         spec, cause = stored.to_dict()["spec"], "its StatefulSet is about to be replaced"
-        for name in templates(spec):
-            for ordinal, claim in self._claims_of_template(stored, name):
-                if claim is not None:
-                    pod = pod_name(stored.name, ordinal) if ordinal in ordinals(spec) else None
-                    self._client.change(claim, partial(claims.release, stored, pod, cause))
+        for existing in self._claims(stored).values():
+            for ordinal, claim in existing.items():
+                pod = pod_name(stored.name, ordinal) if ordinal in ordinals(spec) else None
+                self._client.change(claim, partial(claims.release, stored, pod, cause))
 
     def _forget_predecessor(self, stored: Object) -> None:
         """Delete the ControllerRevision in which a replacement has saved the old and the new StatefulSet.
@@ -364,8 +375,10 @@ class StatefulSetRules(KindRules):
 
         Such a pod was orphaned by another client, not by our replacement, so we must not delete it.
         """
-        for ordinal in ordinals(spec):
-            pod = get_live(self._client.resource(POD), ObjectKey(key.namespace, pod_name(key.name, ordinal)))
+        resource = self._client.resource(POD)
+        listed = resource.iterate(namespace=key.namespace, metadata_only=True)
+        for ordinal, ownerless in by_ordinal(key.name, (pod for pod in listed if pod.controller is None)).items():
+            pod = get_live(resource, ownerless.key) if ordinal in ordinals(spec) else None
             if pod is not None and pod.controller is None and (obstacle := pods.misfit(pod.to_dict(), spec)):
                 return f"it cannot adopt the pod {pod.name}, because {obstacle}: delete the pod, which keeps its claims"
         return ""
@@ -377,19 +390,18 @@ class StatefulSetRules(KindRules):
         condition that says what the resize is waiting for.
         """
         is_done, is_ready, waiting = True, readiness(stored).ready, ""
-        found = [] if child.read else [*self._claims(child, stored)]
-        for desired in templates(child.manifest.get("spec", {})).values():
-            in_use = [claim for template, _, is_in_use, claim in found if template is desired and is_in_use and claim]
-            claims.check_not_shrunk(self._owner.latest, desired, in_use)
-        for template, stored_template, is_in_use, claim in found:
-            if not is_in_use:
-                # No replica uses this claim, and only its name suggests that it belongs to our StatefulSet. So do not
-                # resize the claim until a replica uses it.
-                continue
-            if claim is None or claim.deletion_timestamp is not None:
+        replicas, to_resize = ordinals(stored["spec"]), []
+        for template, stored_template, existing in () if child.read else self._volumes(child, stored):
+            # If no replica uses a claim, only its name suggests that it belongs to our StatefulSet. So do not resize
+            # the claim until a replica uses it.
+            in_use = [claim for ordinal, claim in existing.items() if ordinal in replicas]
+            claims.check_not_shrunk(self._owner.latest, template, in_use)
+            staying = [claim for claim in in_use if claim.deletion_timestamp is None]
+            if len(staying) < len(replicas):  # a missing claim will be created with the size in the stored template
                 is_done &= claims.size(template) <= claims.size(stored_template)
-                continue
-            if (claim := self._resize(claim, template)) is None:
+            to_resize += [(template, claim) for claim in staying]
+        for template, listed in to_resize:
+            if (claim := self._resize(listed, template)) is None:
                 continue
             if claims.size(claim) < claims.size(template):
                 is_done = False
@@ -434,8 +446,11 @@ class StatefulSetRules(KindRules):
 
         The pods are deleted only if the StatefulSet itself would have been pruned.
         """
-        for key in sorted(self._recorded() - {outcome.id.key for outcome in outcomes}):
+        undesired = sorted(self._recorded() - {outcome.id.key for outcome in outcomes})
+        for key in undesired[:_CLEANUPS]:
             self._abandon(key, [Retention.PRUNE], "its StatefulSet is no longer desired")
+        if len(undesired) > _CLEANUPS:
+            self._owner.delays.append(_LONGEST_POLL)
 
     def after_deletion(self, is_cascade: Callable[[], bool]) -> None:
         """Delete the pods that an interrupted replacement has left outside the owner's namespace.
@@ -457,11 +472,7 @@ class StatefulSetRules(KindRules):
         Nothing is deleted unless the `Retention` of the StatefulSet is in `deletable`.
         """
         kinds = self._owner.engine.kinds
-        if (
-            STATEFUL_SET not in kinds
-            or not kinds[STATEFUL_SET].owns.replace
-            or not kinds[STATEFUL_SET].cache.covers(key)
-        ):
+        if not kinds[STATEFUL_SET].owns.replace or not kinds[STATEFUL_SET].cache.covers(key):
             return
         stored = get_live(self._client.resource(STATEFUL_SET), key)
         if stored is not None and stored.deletion_timestamp is None:
@@ -482,25 +493,22 @@ class StatefulSetRules(KindRules):
 
     # Reading
 
-    def _claims(self, child: Desired, stored: Object) -> Iterator[tuple[Json, Json, bool, Object | None]]:
-        """Yield (desired template, stored template, whether a replica uses the claim, claim) for each claim."""
-        spec = stored.to_dict()["spec"]
-        stored_templates = templates(spec)
+    def _volumes(self, child: Desired, stored: Object) -> Iterator[tuple[Json, Json, dict[int, Object]]]:
+        """Yield (desired template, stored template, claims by ordinal) for each claim template that stays."""
+        stored_templates, existing = templates(stored.to_dict()["spec"]), self._claims(stored)
         for name, template in templates(child.manifest.get("spec", {})).items():
             if name in stored_templates:
-                for ordinal, claim in self._claims_of_template(stored, name):
-                    yield template, stored_templates[name], ordinal in ordinals(spec), claim
+                yield template, stored_templates[name], existing[name]
 
-    def _claims_of_template(self, stored: Object, name: str) -> Iterator[tuple[int, Object | None]]:
-        """Yield (ordinal, claim) for each replica, and then for each claim that a scale-down has left behind."""
-        in_use = ordinals(stored.to_dict()["spec"])
-        for ordinal in count(in_use.start):
-            claim = get_live(
-                self._client.resource(CLAIM), ObjectKey(stored.namespace, f"{name}-{stored.name}-{ordinal}")
-            )
-            if claim is None and ordinal not in in_use:
-                return
-            yield ordinal, claim
+    def _claims(self, stored: Object) -> dict[str, dict[int, Object]]:
+        """Return the existing claims by template and ordinal, including the claims that a scale-down has left behind.
+
+        The list request has no label selector, because the labels of a claim can come from an earlier selector.
+        """
+        names = templates(stored["spec"])
+        listed = self._client.resource(CLAIM).iterate(namespace=stored.namespace) if names else ()
+        similar = [claim for claim in listed if f"-{stored.name}-" in claim.name]
+        return {name: by_ordinal(f"{name}-{stored.name}", similar) for name in names}
 
     def _pods(self, key: ObjectKey, selector: LabelSelector | str) -> list[Object]:
         return [*self._client.resource(POD).iterate(namespace=key.namespace, label_selector=selector)]

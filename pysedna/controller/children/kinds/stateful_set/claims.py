@@ -25,6 +25,7 @@ from pysedna.controller.children.tracking import REQUESTED_SIZE, Owner
 from pysedna.controller.errors import TemporaryError
 
 CLAIM = GroupVersionKind("v1", "PersistentVolumeClaim")
+_LARGEST = 2**63  # bytes, which is 8Ei. Converting a size such as 1e999999999 to an integer would take hours
 _MARKED = ("labels", "annotations")
 _RESIZE_ERRORS = ("ControllerResizeError", "NodeResizeError")
 
@@ -172,9 +173,10 @@ def storage(claim: JsonView) -> str:
 
 
 def size(claim: JsonView) -> Decimal:
-    """Return the size in bytes that a claim or a claim template requests, or 0 if the size is not a valid quantity."""
+    """Return the size in bytes that a claim or a claim template requests, or 0 if the size is invalid."""
     with suppress(ValueError):
-        return exact_quantity(storage(claim))
+        if 0 < (quantity := exact_quantity(storage(claim))) <= _LARGEST:
+            return quantity
     return Decimal(0)
 
 
