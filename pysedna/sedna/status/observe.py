@@ -77,7 +77,7 @@ _STATES: Mapping[PodState, WorkerState] = {
     PodState.EVICTED: "trouble",  # an evicted pod that has not been replaced waits for a delay
 }
 
-Warnings = Mapping[str, tuple[str, str]]
+Warnings = Mapping[tuple[str, str], tuple[str, str]]
 """Maps the UID of each pod to the reason and message of its latest Warning event."""
 Pairs = list[tuple[Object, list[Object]]]
 """A list of jobs, each paired with the pods that are labeled with the job's name."""
@@ -234,14 +234,17 @@ def small_node(obj: Object) -> Object:
 
 
 def warnings_of(events: Iterable[Object]) -> Warnings:
-    """Return the reason and message of the latest event about each pod, by pod UID."""
-    found: dict[str, tuple[str, tuple[str, str]]] = {}
+    """Return the reason and message of the latest event about each pod, by the pod's namespace and UID.
+
+    The UID alone would not do, because an event in any namespace can name that UID.
+    """
+    found: dict[tuple[str, str], tuple[str, tuple[str, str]]] = {}
     for event in events:
-        uid = str((event.get("involvedObject") or {}).get("uid") or "")
+        pod = event.namespace, str((event.get("involvedObject") or {}).get("uid") or "")
         at = str(event.get("lastTimestamp") or event.get("eventTime") or "")
-        if at >= found.get(uid, ("",))[0]:
-            found[uid] = at, (str(event.get("reason") or ""), str(event.get("message") or ""))
-    return {uid: warning for uid, (_, warning) in found.items()}
+        if at >= found.get(pod, ("",))[0]:
+            found[pod] = at, (str(event.get("reason") or ""), str(event.get("message") or ""))
+    return {pod: warning for pod, (_, warning) in found.items()}
 
 
 def _condition(condition: Mapping[str, Any]) -> Condition:
@@ -370,7 +373,7 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
     elif phase is PodState.WAITING:
         waits = (bad.get("state") or {}).get("waiting") or {}
         from_status = waits.get("reason") or "", waits.get("message") or _progress(pod)
-        reason, message = warnings.get(pod.uid, from_status)
+        reason, message = warnings.get((pod.namespace, pod.uid), from_status)
         bad = bad or _running_init_container(pod)
     elif phase is PodState.STOPPING:
         reason = TERMINATING

@@ -248,7 +248,10 @@ def test_a_service_reports_why_its_deployment_has_no_pods() -> None:
 
 def test_a_warning_about_a_pod_explains_why_it_does_not_start() -> None:
     warnings = {
-        "uid-defects-train-0": ("FailedMount", 'MountVolume.SetUp failed for volume "k": secret "keys" not found')
+        ("ns", "uid-defects-train-0"): (
+            "FailedMount",
+            'MountVolume.SetUp failed for volume "k": secret "keys" not found',
+        )
     }
     stuck = seen(job(), pod(phase="Pending"), warnings=warnings)
     assert only(diagnose(snapshot(stuck), NOW)).title == "Secret keys does not exist in ns"

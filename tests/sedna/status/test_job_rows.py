@@ -33,5 +33,5 @@ def test_a_worker_in_trouble_recovers_when_it_has_run_for_a_while() -> None:
 def test_a_warning_reaches_a_worker_that_was_described_before() -> None:
     rows, pair = JobRows(), (job(), [pod(phase="Pending")])
     rows.update([pair], {}, NOW)
-    warned = rows.update([pair], {"uid-defects-train-0": ("FailedMount", "no such volume")}, NOW)
+    warned = rows.update([pair], {("ns", "uid-defects-train-0"): ("FailedMount", "no such volume")}, NOW)
     assert warned[0].workers[0].reason == "FailedMount"

@@ -119,10 +119,11 @@ def test_long_messages_are_shortened() -> None:
     assert len(clean("x" * 5 * LIMIT)) == LIMIT
 
 
-def test_the_latest_warning_about_a_pod_counts() -> None:
-    def event(at: str, reason: str) -> Object:
-        body = {"metadata": {"name": reason}, "involvedObject": {"uid": "u"}, "lastTimestamp": at, "reason": reason}
+def test_the_latest_warning_in_the_namespace_of_a_pod_counts() -> None:
+    def event(at: str, reason: str, namespace: str = "ns") -> Object:
+        metadata = {"name": reason, "namespace": namespace}
+        body = {"metadata": metadata, "involvedObject": {"uid": "u"}, "lastTimestamp": at, "reason": reason}
         return Object.from_dict({"apiVersion": "v1", "kind": "Event", **body, "message": f"it {reason}"})
 
     events = [event(ago(30), "old"), event(ago(10), "new"), event(ago(20), "older")]
-    assert warnings_of(events) == {"u": ("new", "it new")}
+    assert warnings_of([*events, event(ago(1), "forged", "other")])["ns", "u"] == ("new", "it new")

@@ -31,12 +31,11 @@ class RecordStore:
 
     def of_job(self, job: Object, context: Context) -> dict[str, Object]:
         """Return the records of a job's sites, by name."""
-        return {record.name: record for record in context.lister(REVISION).by_index(_BY_OWNER, job.uid)}
+        return {record.name: record for record in _records_of(job, context)}
 
     def of_model(self, model: Object, context: Context) -> Object | None:
         """Return the record of a Model's rollout, or None if the Model owns none."""
-        records = context.lister(REVISION).by_index(_BY_OWNER, model.uid)
-        return next((record for record in records if record.name == rollout_name(model)), None)
+        return next((record for record in _records_of(model, context) if record.name == rollout_name(model)), None)
 
     def sites_of(self, model: ObjectKey) -> dict[str, Site]:
         """Return the sites that use a Model, by the names of their records. Only changed records are decoded again."""
@@ -130,6 +129,11 @@ def _unless_stale() -> Iterator[None]:
         yield
     except (AlreadyExistsError, ConflictError, NotFoundError):
         raise Cancelled("a record of a rollout has changed") from None
+
+
+def _records_of(owner: Object, context: Context) -> list[Object]:
+    """Return the records of a job or Model. An owner reference in another namespace can only be forged or copied."""
+    return context.lister(REVISION).by_index(_BY_OWNER, owner.uid, namespace=owner.namespace)
 
 
 def _is_rollout(record: Object) -> bool:
