@@ -13,12 +13,12 @@ at the same time, because the kubelet rejects the second pod.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from pysedna.sedna.edge.learning import hot_update_directory
 from pysedna.sedna.edge.locations import HostPaths
-from pysedna.sedna.jobs.children.downloader import CACHE_VOLUME
+from pysedna.sedna.jobs.children.downloader import CACHE_VOLUME, without_cache
 from pysedna.sedna.jobs.children.exclusive import mappings_in
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import ACCOUNT_FORBIDDEN, HOST_PATH_FORBIDDEN, PORT_CLASH, Problem
@@ -30,18 +30,32 @@ def check_access(
 ) -> Problem | None:
     """Return a Problem for the first template that uses a reserved service account or a forbidden host path."""
     for worker in workers:
-        spec = worker.template["spec"]
-        # `serviceAccount` is deprecated, but the API server still accepts it.
-        account = str(spec.get("serviceAccountName") or spec.get("serviceAccount") or "default")
-        if account in reserved_accounts or f"{job.namespace}:{account}" in reserved_accounts:
-            message = f"service account {account!r} is reserved; set serviceAccountName to another one"
-            return Problem(ACCOUNT_FORBIDDEN, f"{worker.type} worker: {message}")
-        for path in _host_paths(spec):
-            if path != hot_update_directory(job.object) and (rejection := host_paths.check(path)):
-                return Problem(HOST_PATH_FORBIDDEN, f"{worker.type} worker: {rejection}")
-        if CACHE_VOLUME in _mounted_volumes(spec):
-            message = f"the volume {CACHE_VOLUME} has the downloads of all jobs in the namespace; remove its mount"
-            return Problem(HOST_PATH_FORBIDDEN, f"{worker.type} worker: {message}")
+        if problem := _check_pod_spec(job, worker.template["spec"], host_paths, reserved_accounts):
+            return replace(problem, message=f"{worker.type} worker: {problem.message}")
+    return None
+
+
+def check_saved_template(
+    job: Job[Any], template: Mapping[str, Any], host_paths: HostPaths, reserved_accounts: Collection[str]
+) -> Problem | None:
+    """Apply the rules of `check_access` to a complete pod template, to which the manager has added the node's cache."""
+    return _check_pod_spec(job, without_cache(template["spec"], job.namespace), host_paths, reserved_accounts)
+
+
+def _check_pod_spec(
+    job: Job[Any], spec: Mapping[str, Any], host_paths: HostPaths, reserved_accounts: Collection[str]
+) -> Problem | None:
+    # `serviceAccount` is deprecated, but the API server still accepts it.
+    account = str(spec.get("serviceAccountName") or spec.get("serviceAccount") or "default")
+    if account in reserved_accounts or f"{job.namespace}:{account}" in reserved_accounts:
+        message = f"service account {account!r} is reserved; set serviceAccountName to another one"
+        return Problem(ACCOUNT_FORBIDDEN, message)
+    for path in _host_paths(spec):
+        if path != hot_update_directory(job.object) and (rejection := host_paths.check(path)):
+            return Problem(HOST_PATH_FORBIDDEN, rejection)
+    if CACHE_VOLUME in _mounted_volumes(spec):
+        message = f"the volume {CACHE_VOLUME} has the downloads of all jobs in the namespace; remove its mount"
+        return Problem(HOST_PATH_FORBIDDEN, message)
     return None
 
 

@@ -16,6 +16,7 @@ from typing import Any
 from informers import Object
 from pysedna.sedna.downloader import REFERENCE, SETTINGS, TOKEN, WORKER_PREFIX, Failure, Report, parse_hub_url
 from pysedna.sedna.jobs.children.environment import Variable, literal, merge_variables
+from pysedna.sedna.jobs.children.exclusive import mappings_in
 from pysedna.sedna.jobs.children.problems import (
     DOWNLOAD_FAILED,
     MODEL_INVALID,
@@ -160,6 +161,16 @@ def uses_node_cache(pod_spec: Mapping[str, Any]) -> bool:
     """Return whether a pod mounts the directory in which its node caches downloads."""
     sources = (volume.get("hostPath") for volume in pod_spec.get("volumes") or ())
     return any(isinstance(each, Mapping) and str(each.get("path")).startswith(f"{NODE_CACHES}/") for each in sources)
+
+
+def without_cache(pod_spec: Mapping[str, Any], namespace: str) -> dict[str, Any]:
+    """Return a pod spec without the volume of this namespace's cache, and without the containers that may mount it."""
+    own_volumes = Downloader(namespace=namespace).volumes()
+    return {
+        **pod_spec,
+        "volumes": [volume for volume in mappings_in(pod_spec, "volumes") if volume not in own_volumes],
+        "initContainers": [each for each in mappings_in(pod_spec, "initContainers") if not runs_downloader(each)],
+    }
 
 
 def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, Any]], user: CacheUser) -> dict[str, Any]:

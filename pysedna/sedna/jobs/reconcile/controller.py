@@ -176,9 +176,9 @@ class JobReconciler(Generic[S]):
 
     def __init__(self, manager: Manager, kind: JobKind[S], options: JobOptions, sink: EdgeSink) -> None:
         self.by_job = ByJob(manager, kind)
-        self.sites = Sites(manager) if kind.lifecycle.has_sites else None
         self._kind, self._lifecycle, self._options, self._sink = kind, kind.lifecycle, options, sink
         self._recorder = manager.recorder(f"{kind.name.lower()}-controller")
+        self.sites = Sites(manager, self._recorder) if kind.lifecycle.has_sites else None
         self._ended: dict[ObjectKey, dict[str, float]] = {}
         self._terminating: dict[ObjectKey, dict[str, float]] = {}
         self._unaccepted: dict[ObjectKey, dict[str, float]] = {}
@@ -282,7 +282,15 @@ class JobReconciler(Generic[S]):
         cached_for = job.namespace if options.host_paths.allowed else None
         found = replace(found, downloader=Downloader(options.downloader_image, cached_for))
         snapshot = with_inputs(
-            JobSnapshot(job, workloads, found, observed, now, workload_kind=self._lifecycle.workload_kind)
+            JobSnapshot(
+                job,
+                workloads,
+                found,
+                observed,
+                now,
+                workload_kind=self._lifecycle.workload_kind,
+                reserved_accounts=options.reserved_accounts,
+            )
         )
         forbidden = check_access(job, workers, options.host_paths, options.reserved_accounts)
         return replace(snapshot, problem=forbidden or self._kind.check(job) or check(job, snapshot.workloads))

@@ -142,12 +142,14 @@ class SiteRecord:
 
     :param annotations: the annotations that the record should have, or None if the record needs no write.
     :param is_acted_on: the reconcile is about to create or replace the worker according to the record.
+    :param warning: the event to record once the record has been written.
     """
 
     name: str
     stored: Object | None
     annotations: Mapping[str, str | None] | None
     is_acted_on: bool = False
+    warning: Problem | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -187,6 +189,7 @@ class JobSnapshot:
         with. None if the job needs no such record.
     :param workload_kind: the kind of object that normally runs a worker of this job.
     :param replacements: the state of the workers that serve requests, once the module `rollouts` has looked at them.
+    :param reserved_accounts: see `JobOptions`.
     """
 
     job: Job[Any]
@@ -199,6 +202,7 @@ class JobSnapshot:
     run_inputs: Mapping[str, Any] | None = None
     workload_kind: GroupVersionKind = POD
     replacements: Replacements = field(default_factory=Replacements)
+    reserved_accounts: Sequence[str] = ()
 
     def manifests(self, workloads: Sequence[Workload]) -> tuple[Children, dict[str, Problem]]:
         """Return the manifests for these workloads, and the problem of each workload whose manifest cannot be built."""

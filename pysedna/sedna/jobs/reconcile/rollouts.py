@@ -3,6 +3,10 @@
 The job's spec and Models say which template each worker should get in the end. `with_rollout` replaces these workloads
 with the workloads that should run *now*: an old worker stays until its successor is prepared and its wave has come, and
 a failed successor gives way to the template that last worked. The lifecycle of the job then plans as usual.
+
+Other clients can edit a Deployment or a record, and an administrator can forbid a host path at any time. So a template
+from a Deployment or a record counts as unknown if the template fails the access check. Such a template is neither saved
+nor used for a new pod, but a worker that runs it is left alone.
 """
 
 from __future__ import annotations
@@ -18,6 +22,7 @@ from informers.kinds import DEPLOYMENT, POD
 from informers.redaction import redact
 from pysedna.sedna.api import Model
 from pysedna.sedna.jobs.children import deployments, labels
+from pysedna.sedna.jobs.children.checks import check_saved_template
 from pysedna.sedna.jobs.children.pinning import pinned_node, with_outage_tolerations
 from pysedna.sedna.jobs.children.problems import (
     ROLLBACK_FAILED,
@@ -148,12 +153,16 @@ class _SiteView:
         self._live = worker_health.live_hash(self._spec, snapshot)
         self._name = record_name(job.object, "-".join(given.slot))
         self._stored = observed.records.get(self._name)
-        self._saved: Mapping[str, Any] | None = read_template(self._stored)
+        self._saved, dropped = self._if_allowed(read_template(self._stored), "the template that last worked")
+        deployed = None if self._deployment is None else self._deployment.to_dict()["spec"]["template"]
+        self._deployed, unsaved = self._if_allowed(deployed, f"the template of Deployment {given.name}")
         site = read_site(self._stored) or Site(kind=job.kind, name=job.name, worker=worker.type)
         if is_renumbered:
             self._live, self._saved, site = None, None, msgspec.structs.replace(site, trial=None, failure=None)
         good = site.good if self._saved is not None else None
-        self._site = msgspec.structs.replace(site, model=worker.model, node=given.node, good=good)
+        forbidden = unsaved or dropped or (site.forbidden if good is None else None)
+        self._warning = forbidden if forbidden != site.forbidden else None
+        self._site = msgspec.structs.replace(site, model=worker.model, node=given.node, good=good, forbidden=forbidden)
         self._rollout = observed.rollouts.get(worker.model)
         self._ticket = self._rollout.tickets.get(self._name) if self._rollout is not None else None
         model = snapshot.references.models.get(worker.model)
@@ -200,7 +209,13 @@ class _SiteView:
             self._given,
             workload if room.problem is None else None,
             self._is_behind(revision),
-            SiteRecord(self._name, self._stored, annotations, is_acted_on=revision.spec_hash != worker.live),
+            SiteRecord(
+                self._name,
+                self._stored,
+                annotations,
+                is_acted_on=revision.spec_hash != worker.live,
+                warning=self._warning,
+            ),
             self._problem(site, worker, revision, goal, download.problem or room.problem or self._mistake),
             {name: pod for step in steps for name, pod in step.pods.items()},
             min((wait for wait in (*waits, _LOOK_SECONDS if has_begun else None) if wait is not None), default=None),
@@ -217,7 +232,7 @@ class _SiteView:
             if question is None:
                 site = rules.judge(site, replace(worker, has_answered=True), self._rollout, self._ticket, now)
         if site.good is not None and site.good.spec_hash == worker.live and worker.phase == "ready":
-            self._saved = self._live_template(site) or self._saved
+            self._saved = self._live_template(site.version, site) or self._saved
         return site, question or Preparation()
 
     def _prepare(
@@ -244,7 +259,7 @@ class _SiteView:
             has_probe=health.has_probe,
             deadline=self._deadline,
             is_bare_pod=self._spec.kind == POD,
-            can_save=self._deployment is not None or any(self._at(each, site).spec_hash == live for each in versions),
+            can_save=any(self._live_template(each, site) for each in versions),
         )
 
     def _at(self, version: Version | None, site: Site) -> Workload:
@@ -253,14 +268,25 @@ class _SiteView:
         keep = site.good.spec_hash if site.good is not None else self._live or ""
         return replace(workload, keep="" if keep == workload.spec_hash else keep, deadline=int(self._deadline))
 
-    def _live_template(self, site: Site) -> Mapping[str, Any] | None:
+    def _if_allowed(
+        self, template: Mapping[str, Any] | None, what: str
+    ) -> tuple[Mapping[str, Any] | None, Problem | None]:
+        """Return (template, None) if the template passes the access check, and otherwise (None, the reason)."""
+        snapshot = self._snapshot
+        allowed = snapshot.references.host_paths, snapshot.reserved_accounts
+        if template is None or (problem := check_saved_template(snapshot.job, template, *allowed)) is None:
+            return template, None
+        return None, Problem(problem.reason, _shown(f"a rollback must not use {what}: {problem.message}"))
+
+    def _live_template(self, version: Version | None, site: Site) -> Mapping[str, Any] | None:
         """Return the template that the worker runs, or None if the template is unknown.
 
-        A stored pod includes what admission webhooks have added, so the template of a bare pod is built again.
+        A stored pod includes what admission webhooks have added, and so may a Deployment with a forbidden template. In
+        both cases, the template is built again from the job's spec and this version of the Model.
         """
-        if self._deployment is not None:
-            return dict(self._deployment.to_dict()["spec"]["template"])
-        built = self._at(site.version, site)
+        if self._deployed is not None:
+            return self._deployed
+        built = self._at(version, site)
         if built.spec_hash != self._live:
             return None
         return template_of(self._snapshot.job, built, self._snapshot.references)
@@ -278,8 +304,8 @@ class _SiteView:
         if built.spec_hash == revision.spec_hash and not rules.is_going_back(site):
             return built
         template = self._saved if site.good is not None and site.good.spec_hash == revision.spec_hash else None
-        if self._deployment is not None and self._live == revision.spec_hash:
-            template = self._live_template(site)
+        if self._deployed is not None and self._live == revision.spec_hash:
+            template = self._deployed
         if template is None:
             return None
         template = self._snapshot.references.downloader.with_allowed_cache(template)
@@ -307,6 +333,8 @@ class _SiteView:
             if failure.rollback_cause and site.state != "Serving":
                 message = f"{failure.cause}; the template that last worked fails too: {failure.rollback_cause}"
                 back = Problem(ROLLBACK_FAILED, message)
+        elif failure is not None and site.good is None and site.forbidden and failure.spec_hash == running.spec_hash:
+            back = Problem(ROLLBACK_FAILED, f"{failure.cause}; {site.forbidden.message}")
         if goal is not None and rules.needs_ticket(site, goal, worker):
             rollout = f"the rollout of Model {site.model}"
             if self._rollout is not None and rules.is_stopped(site, worker, self._rollout):

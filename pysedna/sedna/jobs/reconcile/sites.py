@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from informers import InformersError, Object, ObjectKey
+from informers.record import EventRecorder
 from pysedna.controller import Context, FailedWrite, Manager
 from pysedna.sedna.api.common import MODEL
 from pysedna.sedna.jobs.children.worker import Input
@@ -24,7 +25,8 @@ from pysedna.sedna.jobs.rollouts.records import REVISION, Rollout, read_rollout,
 class Sites:
     """The sites of all jobs of one kind."""
 
-    def __init__(self, manager: Manager) -> None:
+    def __init__(self, manager: Manager, recorder: EventRecorder) -> None:
+        self._recorder = recorder
         self.records, self._clock = RecordStore(manager), manager.clock
         self.warnings = PodWarnings(manager)
         self._epoch: float | None = None
@@ -50,6 +52,8 @@ class Sites:
             except InformersError as error:
                 failed = FailedWrite("update", REVISION.kind, ObjectKey(job.namespace, record.name), error, False)
                 return rollouts.as_recorded(replace(snapshot, references=chosen.references)), failed
+            if record.warning is not None:
+                self._recorder.event(job, "Warning", record.warning.reason, record.warning.message)
         return chosen, None
 
     def pause(self, job: Object, context: Context) -> None:

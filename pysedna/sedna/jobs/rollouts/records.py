@@ -19,6 +19,7 @@ import msgspec
 from informers import GroupVersionKind, Object
 from pysedna.sedna.api.common import GROUP, Base
 from pysedna.sedna.jobs.children.labels import spec_hash
+from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import Version
 
 REVISION = GroupVersionKind("apps/v1", "ControllerRevision")
@@ -93,6 +94,7 @@ class Site(Base, frozen=True, kw_only=True):
     :param unready_since: since when a worker that is not on trial has had no ready pod.
     :param version: the version of the Model that the worker runs, or is about to run.
     :param good: the template that last worked. The template itself is in the annotation `TEMPLATE`.
+    :param forbidden: why the running template is not saved, or why the saved template was dropped.
     :param bad_template: the template part of the job's spec hash, if an edit of the job itself has failed.
     :param ticket: the ticket with which the latest replacement began, if that replacement needed one.
     :param answered: the number of the last ticket that the site has used or declined.
@@ -114,6 +116,7 @@ class Site(Base, frozen=True, kw_only=True):
     unready_since: float | None = None
     version: Version | None = None
     good: Revision | None = None
+    forbidden: Problem | None = None
     trial: Trial | None = None
     failure: Failure | None = None
     bad_template: str = ""

@@ -1,0 +1,63 @@
+"""The template to which a site goes back has to pass the same access check as the template in a job's spec."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from pysedna.sedna.jobs.children.downloader import CACHE_VOLUME, NODE_CACHES
+from pysedna.sedna.jobs.rollouts.records import TEMPLATE
+from tests.sedna.jobs import world
+from tests.sedna.jobs.rollouts.fleet import REVISION, Fleet
+
+DEPLOYMENT = "site-0-deployment-edge"
+EDITS: dict[str, Callable[[Any], object]] = {
+    "/etc": lambda spec: spec["volumes"].append({"name": "system", "hostPath": {"path": "/etc"}}),
+    "pysedna-manager": lambda spec: spec.update(serviceAccountName="pysedna-manager"),
+    "hub/other": lambda spec: spec["volumes"][-1]["hostPath"].update(path=f"{NODE_CACHES}/other"),
+    "/whole-cache": lambda spec: spec["containers"][0]["volumeMounts"].append(
+        {"name": CACHE_VOLUME, "mountPath": "/whole-cache"}
+    ),
+}
+"""Forbidden changes to a pod spec, by a text that shows the change."""
+
+
+def warnings(fleet: Fleet) -> list[str]:
+    return [event.message for event in fleet.recorder.events if event.reason.endswith("Forbidden")]
+
+
+@pytest.mark.parametrize("text", EDITS)
+def test_a_site_does_not_go_back_to_a_forbidden_template_and_says_so(text: str) -> None:
+    fleet = Fleet(1)
+    fleet.edit_site(0, image="crash:1")
+    fleet.until(lambda: "crash:1" in str(fleet.workers()))
+    (record,) = (each["metadata"] for each in fleet.cluster.all(REVISION) if "-edge-" in each["metadata"]["name"])
+    template = json.loads(record["annotations"][TEMPLATE])
+    EDITS[text](template["spec"])
+    fleet.annotate(REVISION, record["name"], TEMPLATE, json.dumps(template))
+    fleet.pass_time(60)
+    assert text not in str(fleet.cluster.all(world.DEPLOYMENT))
+    (warning,) = warnings(fleet)
+    assert (fleet.site(0)["reason"], warning in fleet.site(0)["message"]) == ("RollbackFailed", True)
+
+    fleet.edit_site(0, image="worker:2")
+    fleet.pass_time(60)
+    assert (fleet.serving(), fleet.site(0).get("reason")) == ({0: "v1"}, None)
+
+
+def test_a_deployment_with_a_forbidden_edit_keeps_running_and_a_rollback_leaves_the_edit_out() -> None:
+    fleet = Fleet(1)
+    spec = (fleet.cluster.find(world.DEPLOYMENT, DEPLOYMENT) or {})["spec"]
+    EDITS["/etc"](spec["template"]["spec"])
+    fleet.cluster.patch(world.DEPLOYMENT, DEPLOYMENT, {"spec": spec})
+    fleet.pass_time(60)
+    assert "/etc" in str(fleet.workers())
+    assert (fleet.serving(), fleet.site(0).get("reason"), len(warnings(fleet))) == ({0: "v1"}, None, 1)
+
+    fleet.edit_site(0, image="crash:1")
+    fleet.pass_time(60)
+    assert (fleet.serving(), fleet.site(0)["reason"]) == ({0: "v1"}, "RolledBack")
+    assert "/etc" not in str(fleet.workers())
