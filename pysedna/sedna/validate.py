@@ -20,6 +20,8 @@ from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs import JobKind, JobOptions
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.references import ResolvedReferences
+from pysedna.sedna.jobs.children.size import check_size
 from pysedna.sedna.jobs.children.storage import StorageLocation, storage
 from pysedna.sedna.jobs.children.workload import check, workloads_of
 from pysedna.testing import FakeClient
@@ -185,8 +187,9 @@ def _controller_problems(obj: Json, kind: JobKind[Any]) -> FieldErrors:
     if isinstance(job, Problem):
         yield "spec", job.message
         return
-    workloads = workloads_of(job, kind.workers(job, JobOptions()), kind.lifecycle.workload_kind)
-    problem = kind.check(job) or check(job, workloads)
+    workers = kind.workers(job, JobOptions())
+    problem = check_size(workers, ResolvedReferences()) or kind.check(job)
+    problem = problem or check(job, workloads_of(job, workers, kind.lifecycle.workload_kind))
     if problem is not None:
         path, _, message = problem.message.partition(": ")
         yield (path, message) if path.startswith("metadata.") else ("spec", problem.message)

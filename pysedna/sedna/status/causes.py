@@ -39,7 +39,7 @@ _ADVICE = {
     "AwayFromDataset": "Correct the node in the job's template or in the Dataset, unless both nodes have the file.",
 }
 _PROBLEMS = ("Pending", "InputsChanged", "AwayFromDataset")  # the condition types that indicate a problem
-_SPEC = ("InvalidSpec", "NoTrainingWorkers", "NameTooLong", "InvalidName", "PortClash")
+_SPEC = ("InvalidSpec", "NoTrainingWorkers", "NameTooLong", "InvalidName", "PortClash", "JobTooLarge")
 _WORKER_PROBLEMS = {
     "CrashLoopBackOff": ("keeps crashing", "Read the log of the last run to see why it ended."),
     "ContainerExited": ("has exited", "Read the log of the container to see why it ended."),

@@ -14,6 +14,7 @@ from pysedna.controller import FailedWrite, OwnershipConflict
 INVALID_SPEC = "InvalidSpec"
 NO_TRAINING_WORKERS = "NoTrainingWorkers"
 NAME_TOO_LONG = "NameTooLong"
+TOO_LARGE = "JobTooLarge"
 INVALID_NAME = "InvalidName"
 PORT_CLASH = "PortClash"
 MODEL_NOT_FOUND = "ModelNotFound"

@@ -57,6 +57,7 @@ from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.pod_state import is_unaccepted, may_run
 from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.references import resolve
+from pysedna.sedna.jobs.children.size import check_size
 from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import check, child_names, workloads_of
 from pysedna.sedna.jobs.reconcile import (
@@ -191,13 +192,12 @@ class JobReconciler(Generic[S]):
     def reconcile(self, obj: dict[str, Any], context: Context) -> Result | None:
         """Bring one job closer to what its spec asks for."""
         seen, now = Object.from_dict(obj), rfc3339(time.time())
-        job = read_job(seen, self._kind.spec)
-        if isinstance(job, Problem):
-            self._report_invalid(seen, job, now, context)
+        stored = self._snapshot(seen, now, context)
+        if isinstance(stored, Problem):
+            self._report_invalid(seen, stored, now, context)
             self._pause_sites(seen, context)
             return None
-        stored = self._snapshot(job, now, context)
-        snapshot = lost_pods.set_aside(take_over(stored))
+        job, snapshot = stored.job, lost_pods.set_aside(take_over(stored))
         snapshot, unsaved, recheck = self._roll_out(snapshot, context)
         self._sink.claim(Key.of(seen), dict.fromkeys(edge_nodes(snapshot), (edge_object(seen),)))
 
@@ -237,12 +237,12 @@ class JobReconciler(Generic[S]):
     def while_paused(self, obj: dict[str, Any], context: Context) -> None:
         """Report in the status that a job is paused."""
         seen, now = Object.from_dict(obj), rfc3339(time.time())
-        job = read_job(seen, self._kind.spec)
+        is_reconciled = (seen.get("status") or {}).get("observedGeneration") == seen.generation
         # The workers keep running during a pause. If a local controller restarts meanwhile, it needs the job again, so
         # we keep sending the job to its nodes. But an edit made during the pause must not reach the nodes, so the job
         # is sent only if its current generation has already been reconciled.
-        if isinstance(job, Job) and job.status.get("observedGeneration") == job.generation:
-            snapshot = lost_pods.set_aside(take_over(self._snapshot(job, now, context)))
+        if is_reconciled and isinstance(found := self._snapshot(seen, now, context), JobSnapshot):
+            snapshot = lost_pods.set_aside(take_over(found))
             nodes = edge_nodes(rollouts.as_recorded(snapshot) if self.sites else snapshot)
             self._sink.claim(Key.of(seen), dict.fromkeys(nodes, (edge_object(seen),)))
         pause = self._lifecycle.pause
@@ -268,9 +268,12 @@ class JobReconciler(Generic[S]):
         has_starting_worker = partial(self.by_job.has_starting_worker, key)
         return 0.0 if job is None else batching.event_delay(event, job, self._lifecycle, has_starting_worker)
 
-    def _snapshot(self, job: Job[S], now: str, context: Context) -> JobSnapshot:
+    def _snapshot(self, seen: Object, now: str, context: Context) -> JobSnapshot | Problem:
+        """Return what is known about a job, or a Problem if the job cannot be decoded or is too large to expand."""
+        job = read_job(seen, self._kind.spec)
+        if isinstance(job, Problem):
+            return job
         options, workers = self._options, self._kind.workers(job, self._options)
-        workloads = workloads_of(job, workers, self._lifecycle.workload_kind)
         observed = self._observe(job, workers, now, context)
         if self.sites is not None:
             observed = self.sites.observe(observed, job.object, (worker.model for worker in workers), context)
@@ -279,6 +282,9 @@ class JobReconciler(Generic[S]):
             lambda kind, name: context.lister(kind).get(ObjectKey(job.namespace, name)),
             options.host_paths,
         )
+        if too_large := check_size(workers, found):
+            return too_large
+        workloads = workloads_of(job, workers, self._lifecycle.workload_kind)
         cached_for = job.namespace if options.host_paths.allowed else None
         found = replace(found, downloader=Downloader(options.downloader_image, cached_for))
         snapshot = with_inputs(
@@ -292,6 +298,8 @@ class JobReconciler(Generic[S]):
                 reserved_accounts=options.reserved_accounts,
             )
         )
+        if snapshot.problem is not None:
+            return snapshot.problem
         forbidden = check_access(job, workers, options.host_paths, options.reserved_accounts)
         return replace(snapshot, problem=forbidden or self._kind.check(job) or check(job, snapshot.workloads))
 

@@ -35,6 +35,7 @@ from pysedna.sedna.jobs.children.pinning import pinned_node, with_outage_tolerat
 from pysedna.sedna.jobs.children.pod_state import node_name
 from pysedna.sedna.jobs.children.problems import AWAY_FROM_DATASET, INPUTS_CHANGED, Problem, combine
 from pysedna.sedna.jobs.children.references import ResolvedReferences, Version, read_dataset, read_model, references
+from pysedna.sedna.jobs.children.size import check_size
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
@@ -46,7 +47,10 @@ _Locations = dict[str, _Location]  # keyed by kind and name, such as "Model smal
 
 
 def with_inputs(snapshot: JobSnapshot) -> JobSnapshot:
-    """Return the snapshot with its workers adjusted to the job's Models and Datasets (see the module docstring)."""
+    """Return the snapshot with its workers adjusted to the job's Models and Datasets (see the module docstring).
+
+    Users can edit the recorded inputs. If these inputs make the job too large, the result has that problem.
+    """
     together = [workload for workload in snapshot.workloads if workload.kind == POD and not workload.worker.independent]
     if together:
         snapshot = _keep_inputs(snapshot, together[0])
@@ -104,10 +108,13 @@ def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
         if location is not None:
             commit = (in_job[key].commit if key in in_job else None) or reported.get(str(location.get("url")))
             in_job[key] = _entry(key, location, commit)
-    known = {key: location for key, location in started.items() if location is not None}
     for key, location in started.items():
         if key in changed or in_job[key].commit:
             found = _with_object(found, key, location, in_job[key].commit)
+    if changed and (problem := check_size([workload.worker for workload in snapshot.workloads], found)):
+        return replace(snapshot, problem=problem)
+    usable = _locations(every, found) if changed else current
+    known = {key: location for key, location in started.items() if location is not None and key in usable}
     # Each pod has an annotation with the locations of the Models and Datasets that the pod uses. That annotation is
     # lost when the pod is deleted. As a backup, the pod of the job's first worker lists the Models and Datasets of all
     # workers. Only one pod gets the full list, because with a full list on every pod, the total size of the annotations

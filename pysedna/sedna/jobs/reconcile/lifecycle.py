@@ -87,7 +87,7 @@ class Lifecycle(ABC):
         """
 
     def reject(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
-        """Return the conditions of a job whose spec cannot be decoded, and the events to record.
+        """Return the conditions of a job whose spec cannot be decoded or is too large, and the events to record.
 
         :param conditions: the stored `status.conditions`.
         :param problem: the problem that says which field is invalid.

@@ -33,6 +33,7 @@ _PERMANENT = frozenset(
         problems.PROGRESS_DEADLINE_EXCEEDED,
         problems.ROLLBACK_FAILED,
         problems.ROLLED_BACK,
+        problems.TOO_LARGE,
     }
 )
 
