@@ -6,12 +6,25 @@ from typing import Annotated, Any, Literal
 import msgspec
 from lightkube.models.core_v1 import PodTemplateSpec
 
-from pysedna import Context, CustomResource, Manager, Object, Owns, Result, Status, crd, readiness, to_json
+from pysedna import (
+    Context,
+    CustomResource,
+    Manager,
+    Object,
+    Owns,
+    Result,
+    Status,
+    TerminalError,
+    crd,
+    readiness,
+    to_json,
+)
 
 POD, SERVICE = ("v1", "Pod"), ("v1", "Service")
 JOB, ROLE, RUN = "example.com/training-job", "example.com/role", "example.com/run"  # the labels of the pods
 RESULT = "example.com/result"  # an annotation of a finished job, because a restore from a backup loses the status
 PORT = 29500
+MAX_BYTES = 4_000_000  # for the JSON of all pods of a job, so that one user cannot use up the operator's memory
 FINISHED = ("Succeeded", "Failed")
 Count = Annotated[int, msgspec.Meta(ge=0, le=2**31 - 1)]
 
@@ -147,6 +160,8 @@ def reconcile(job: TrainingJob, context: Context) -> Result | None:
         context.apply_children(child for child in children if phase_of(child) in FINISHED or child.controller is None)
         return expire(job, context)
     if status.phase in ("Pending", "Running"):
+        if (size := (job.spec.workers + 1) * len(msgspec.json.encode(pod_of(job, 0)))) > MAX_BYTES:
+            raise TerminalError(f"the pods would take {size} bytes, but the limit is {MAX_BYTES}: use fewer workers")
         succeeded = set(status.succeeded)
         to_run = [pod_of(job, rank) for rank in range(job.spec.workers + 1) if name_of(job, rank) not in succeeded]
         context.apply_children([service_of(job)], [*to_run, *(pod for pod in pods if pod.name in succeeded)])

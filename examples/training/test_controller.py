@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from controller import CRD, POD, SERVICE, TrainingJob, setup
 
+from pysedna import TerminalError
 from pysedna.testing import FakeClient, assert_converges, reconcile_once
 
 KIND, KEY = ("example.com/v1", "TrainingJob"), "default/mnist"
@@ -123,3 +124,10 @@ def test_a_finished_job_does_not_run_again_after_a_restore(step: Step, phase: st
         reconcile_once(setup, restored, KEY)
     has(phase, pods=0)(restored)
     assert restored.stored(*SERVICE) == ()
+
+
+def test_a_job_whose_pods_would_take_too_much_memory_is_rejected() -> None:
+    client, container = FakeClient(kinds=[CRD]), {"name": "trainer", "image": "trainer:1", "args": ["x" * 100_000]}
+    create(workers=1000, template={"spec": {"containers": [container]}})(client)
+    with pytest.raises(TerminalError, match="the limit is 4000000"):
+        reconcile_once(setup, client, KEY)

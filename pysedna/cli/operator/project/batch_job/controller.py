@@ -4,10 +4,11 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 from lightkube.models.core_v1 import PodTemplateSpec
-from pysedna import Context, CustomResource, Manager, Object, Owns, Status, crd, rule, to_json
+from pysedna import Context, CustomResource, Manager, Object, Owns, Status, TerminalError, crd, rule, to_json
 
 POD = ("v1", "Pod")
 FINISHED = ("Succeeded", "Failed")
+MAX_BYTES = 4_000_000  # for the JSON of all pods of a batch, so that one user cannot use up the operator's memory
 
 
 class BatchSpec(msgspec.Struct):
@@ -73,6 +74,8 @@ def reconcile(batch: Batch, context: Context) -> None:
 
     if status.phase in FINISHED:
         context.apply_children(pod for pod in pods if phase_of(pod) in FINISHED)  # keep their logs, and stop the rest
+    elif (size := batch.spec.shards * len(msgspec.json.encode(pod_of(batch, 0)))) > MAX_BYTES:
+        raise TerminalError(f"the pods would take {size} bytes, but the limit is {MAX_BYTES}: use a smaller template")
     else:
         done, desired = set(status.succeeded), (pod_of(batch, shard) for shard in range(batch.spec.shards))
         to_run = [pod for pod in desired if pod["metadata"]["name"] not in done]
