@@ -19,7 +19,7 @@ import httpx2
 from pysedna.sedna.downloader.archives import is_archive
 from pysedna.sedna.downloader.checksums import stated_checksums
 from pysedna.sedna.downloader.listing import File, Listing, Origin, checked_path, fingerprint
-from pysedna.sedna.downloader.outcome import ChangedError, DownloadError, Failure, UnreachableError
+from pysedna.sedna.downloader.outcome import ChangedError, DownloadError, Failure, UnavailableError, UnreachableError
 from pysedna.sedna.downloader.transfer import (
     CONNECT_SECONDS,
     SILENCE_SECONDS,
@@ -115,6 +115,7 @@ async def get(url: str, headers: Mapping[str, str]) -> AsyncIterator[httpx2.Resp
     """Send a GET request, follow its redirects, and yield the response.
 
     :raises UnreachableError: the request has failed, or the connection has broken while the caller reads the body.
+    :raises UnavailableError: a redirect leads from https to http, where anyone on the path could replace the file.
     """
     try:
         async with _new_client() as client, client.stream("GET", url, headers=headers) as response:
@@ -147,9 +148,20 @@ def _starts_web_page(response: httpx2.Response, first: bytes) -> bool:
 
 
 def _new_client() -> httpx2.AsyncClient:
+    """Return a client for one request and its redirects."""
+    has_used_tls = False
+
+    async def keep_tls(request: httpx2.Request) -> None:
+        nonlocal has_used_tls
+        if has_used_tls and request.url.scheme != "https":
+            raise UnavailableError(Failure.INCOMPLETE, "the server redirects from https to http, which is not allowed")
+        has_used_tls = request.url.scheme == "https"
+
     try:
         return httpx2.AsyncClient(
-            timeout=httpx2.Timeout(SILENCE_SECONDS, connect=CONNECT_SECONDS), follow_redirects=True
+            timeout=httpx2.Timeout(SILENCE_SECONDS, connect=CONNECT_SECONDS),
+            follow_redirects=True,
+            event_hooks={"request": [keep_tls]},
         )
     except (httpx2.InvalidURL, ValueError, ImportError):  # hide the exception, which may quote the proxy's password
         raise UnreachableError("a proxy variable is not a valid http://, https:// or socks5:// URL") from None
