@@ -9,6 +9,8 @@ A scheme is only a *source*, which lists the files behind a URL and reads a file
 2. `transfer` appends the bytes that the node does not have yet to the files in the `cache`, and `blob` verifies them.
 3. `pod_copy` gives the pod its own copy of the files. A running pod therefore never depends on the cache.
 
+Steps 2 and 3 stop before the `disk` is so full that the kubelet would evict pods.
+
 The manager learns the result only from the exit code and from a termination message with a fixed format (see
 `outcome`). So neither a secret nor any text from a server can end up in the status of a job. This module exports only
 what the manager needs.

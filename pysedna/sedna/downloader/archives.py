@@ -14,10 +14,12 @@ import posixpath
 import tarfile
 import zipfile
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from itertools import islice
 from pathlib import Path
 from typing import IO, NamedTuple
 
+from pysedna.sedna.downloader.disk import Disk
 from pysedna.sedna.downloader.listing import File, checked_path
 from pysedna.sedna.downloader.outcome import DownloadError, Failure
 
@@ -48,20 +50,27 @@ def is_archive(name: str) -> bool:
     return name.lower().endswith((*_TAR, ".zip"))
 
 
-def unpack(archive: Path, name: str, directory: Path, folder: str, reserve: Callable[[int], None]) -> list[File]:
+def unpack(
+    archive: Path, name: str, directory: Path, folder: str, *, disk: Disk, make_room: Callable[[Iterable[int]], None]
+) -> list[File]:
     """Unpack an archive into `directory / folder`, and return its files with paths relative to `directory`.
 
     :param name: the name of the archive on the server, which determines the format.
-    :param reserve: makes room on the disk for a number of bytes, or raises DownloadError.
+    :param disk: the disk that holds `directory`.
+    :param make_room: deletes other downloads until files of the given sizes fit, or raises DownloadError.
     :raises DownloadError: the archive is damaged or too large, or has a member that is not allowed.
     """
     members: Callable[[Path], Iterator[_Member]] = _tar_members if name.lower().endswith(_TAR) else _zip_members
     files = []
     try:
-        for member in members(archive):
+        for index, member in enumerate(members(archive)):
+            if member.size > disk.room():
+                # Ask for room for all remaining members at once. Otherwise an archive that can never fit would delete
+                # one download after another before it fails.
+                make_room(each.size for each in islice(members(archive), index, None))
+            disk.check(member.size)
             if member.content is not None:
-                reserve(member.size)
-                files.append(_write(member, member.content, directory, checked_path(folder + member.name)))
+                files.append(_write(member, member.content, directory, checked_path(folder + member.name), disk))
             elif posixpath.normpath(member.name).strip("/") not in ("", "."):
                 (directory / checked_path(folder + member.name)).mkdir(parents=True, exist_ok=True)
     except _DAMAGED as error:
@@ -69,12 +78,13 @@ def unpack(archive: Path, name: str, directory: Path, folder: str, reserve: Call
     return files
 
 
-def _write(member: _Member, content: IO[bytes], directory: Path, path: str) -> File:
+def _write(member: _Member, content: IO[bytes], directory: Path, path: str, disk: Disk) -> File:
     target, hash = directory / path, hashlib.sha256()
     target.parent.mkdir(parents=True, exist_ok=True)
     target.unlink(missing_ok=True)  # an existing file may be a hard link to a blob
     with content, target.open("wb") as file:
         while chunk := content.read(_CHUNK):
+            disk.check(len(chunk))  # another download may have taken the room meanwhile
             file.write(chunk)
             hash.update(chunk)
         if member.is_executable:

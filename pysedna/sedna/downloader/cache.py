@@ -24,6 +24,7 @@ cases:
 
 - A download that supersedes the lease has finished.
 - The lease is pending, and a download that supersedes the lease has started.
+- The lease is pending, and its download has failed for lack of space.
 - The lease is kept, and another lease of the worker becomes kept.
 - No process has taken or kept the lease for 30 days, or for a year if the lease has a revision. A limit is needed
   because the cache is not told when a job is deleted. But a service may run for months without starting a pod.
@@ -44,7 +45,9 @@ from typing import BinaryIO
 import msgspec
 
 from pysedna.sedna.downloader.blob import Blob
+from pysedna.sedna.downloader.disk import Disk
 from pysedna.sedna.downloader.listing import File, Listing, read_record, write_record
+from pysedna.sedna.downloader.outcome import DownloadError, Failure, exit_code
 
 LEASE_SECONDS, REVISION_LEASE_SECONDS = 30 * 24 * 3600, 365 * 24 * 3600
 _PENDING, _COMPLETE, _KEPT = ".pending", ".complete", ".kept"
@@ -67,6 +70,7 @@ class Cache:
         self._prefix = f"{self._worker}-{digest(revision)}" if revision else self._worker
         self._kept_prefix = f"{self._worker}-{digest(keep)}" if keep else None
         self.directory.mkdir(0o700, parents=True, exist_ok=True)
+        self.disk = Disk(self.directory)
         for folder in (self._blobs, self._receipts, self._leases):
             folder.mkdir(exist_ok=True)
         self.lock_file = self.directory / "lock"
@@ -95,7 +99,7 @@ class Cache:
             return _listings(sorted(self._leases.glob(f"{self._prefix}-*{_KEPT}")))
 
     def expected_bytes(self) -> int:
-        """Return how many bytes all running processes have yet to download."""
+        """Return how many more bytes of the disk the downloads of all running processes need."""
         with _locked(self.lock_file):
             return self._missing_bytes([lease for lease in self._leases.glob(f"*{_PENDING}") if _is_held(lease)])
 
@@ -116,7 +120,9 @@ class Cache:
     def lease(self, listing: Listing) -> Iterator[None]:
         """Protect the cached files in `listing` from deletion, by creating a lease file that lists them.
 
-        If the `with` block succeeds, the files of the superseded downloads lose their protection.
+        If the `with` block succeeds, the files of the superseded downloads lose their protection. If the block fails
+        for lack of space, the files that only this download needs are deleted. After any other failure, these files
+        stay, so that the next attempt can resume.
         """
         content = msgspec.json.encode(listing)
         pending = self._leases / f"{self._prefix}-{digest(content.decode())}{_PENDING}"
@@ -125,7 +131,7 @@ class Cache:
         def is_replaced(lease: Path) -> bool:
             return lease == pending or (lease != complete and lease.suffix != _PENDING and self._supersedes(lease))
 
-        with ExitStack() as until_the_end:
+        with self._ending_if_full(pending), ExitStack() as until_the_end:
             with _locked(self.lock_file):
                 held = until_the_end.enter_context(pending.open("wb", buffering=0))
                 fcntl.flock(held, fcntl.LOCK_SH)  # the lock tells other processes that this process is still running
@@ -148,7 +154,7 @@ class Cache:
             idle = [lease for lease in leases if not _is_held(lease)]
             for count in range(len(idle) + 1):
                 in_use = self._sizes([lease for lease in leases if lease not in idle[:count]])
-                if sum(size_of(blob) for blob in self._blobs.iterdir() if blob.name not in in_use) >= needed:
+                if sum(self._footprint(blob) for blob in self._blobs.iterdir() if blob.name not in in_use) >= needed:
                     self._end_leases(idle[:count].__contains__)
                     return
 
@@ -160,6 +166,16 @@ class Cache:
         path = self._blobs / file.digest
         with _locked(path) as content:
             return path, Blob(file, content, self._receipts / file.digest).complete(fetch)
+
+    @contextmanager
+    def _ending_if_full(self, lease: Path) -> Iterator[None]:
+        try:
+            yield
+        except (DownloadError, OSError) as error:
+            if exit_code(error) is Failure.NO_SPACE:
+                with _locked(self.lock_file):
+                    self._end_leases(lambda each: each == lease)
+            raise
 
     def _keep(self) -> Path | None:
         """Return the kept lease of the revision that last worked, or None if the cache has no such download.
@@ -209,7 +225,15 @@ class Cache:
                 file.unlink()
 
     def _missing_bytes(self, leases: list[Path]) -> int:
-        return sum(max(0, size - size_of(self._blobs / name)) for name, size in self._sizes(leases).items())
+        def missing(file: File) -> int:
+            needs_receipt = file.origin is not None and not (self._receipts / file.digest).exists()
+            rest = max(0, self.disk.footprint(file.size) - self._footprint(self._blobs / file.digest))
+            return rest + (self.disk.footprint(1) if needs_receipt else 0)
+
+        return sum({file.digest: missing(file) for listing in _listings(leases) for file in listing.files}.values())
+
+    def _footprint(self, blob: Path) -> int:
+        return self.disk.footprint(size_of(blob))
 
     def _sizes(self, leases: list[Path]) -> dict[str, int]:
         """Return the full size of each file that these leases protect, keyed by the file's name in the cache."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+import errno
 import re
 from dataclasses import dataclass
 
@@ -47,6 +48,13 @@ class ChangedError(DownloadError):
 
     def __init__(self, detail: str) -> None:
         super().__init__(Failure.INCOMPLETE, detail)
+
+
+def exit_code(error: DownloadError | OSError) -> Failure:
+    """Return the exit code of a download that has failed with `error`."""
+    if isinstance(error, DownloadError):
+        return error.failure
+    return Failure.NO_SPACE if error.errno in (errno.ENOSPC, errno.EDQUOT) else Failure.INCOMPLETE
 
 
 @dataclass(frozen=True, slots=True)

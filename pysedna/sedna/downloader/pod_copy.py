@@ -1,4 +1,4 @@
-"""The pod's own copy of the files behind one URL, and the disk space that a download may use.
+"""The pod's own copy of the files behind one URL.
 
 Several URLs of a worker can share a directory, so a download touches only its own files. A *record* lists these files
 with their hashes. The files are prepared in another directory, and are moved into place after the record is written. So
@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -19,10 +19,9 @@ import msgspec
 from pysedna.sedna.downloader.archives import unpack
 from pysedna.sedna.downloader.blob import Blob
 from pysedna.sedna.downloader.cache import Cache
+from pysedna.sedna.downloader.disk import Disk
 from pysedna.sedna.downloader.listing import File, Listing, read_record, write_record
-from pysedna.sedna.downloader.outcome import DownloadError, Failure
 
-_EVICTION_THRESHOLD = 0.1  # by default, a kubelet evicts pods when less than this fraction of its disk is available
 _THREADS, _BATCH = 4, 256  # how many files are downloaded at the same time, and how many files may wait for a thread
 
 
@@ -42,6 +41,7 @@ class PodCopy:
         self._request, self.directory, self.state = request, directory, state
         self._record, self._staged = state / "record.json", state / "staged"
         state.mkdir(parents=True, exist_ok=True)
+        self._disk = Disk(state)
 
     def intact_commit(self) -> str | None:
         """Return the `commit` of the listing that was installed, or None if the copy is missing or damaged."""
@@ -62,52 +62,62 @@ class PodCopy:
         shutil.rmtree(self._staged, ignore_errors=True)
         self._staged.mkdir()
         with cache.lease(listing):
-            can_link = self._can_link(cache.lock_file)
-            self._make_room(cache, 0 if can_link else sum(file.size for file in listing.files))
-            files: dict[str, File] = {}
-            reserve = partial(self._reserve, cache)
-            for listed, (blob, file) in zip(listing.files, _provide(listing.files, cache, fetch), strict=True):
-                if listed.origin is not None and listed.origin.unpack_into is not None:
-                    unpacked = unpack(blob, file.path, self._staged, listed.origin.unpack_into, reserve)
-                    files |= {each.path: each for each in unpacked}
-                    continue
-                if not (can_link or listed.has_size):
-                    self._make_room(cache, file.size)
-                target = self._staged / file.path
-                target.parent.mkdir(parents=True, exist_ok=True)
-                target.unlink(missing_ok=True)
-                (os.link if can_link else shutil.copyfile)(blob, target)
-                files[file.path] = file
-            write_record(self._record, _Record(self._request, listing.commit, tuple(files.values())))
-            self._move_into_place()
+            try:
+                record = _Record(self._request, listing.commit, self._stage(listing, cache, fetch))
+                self._reserve(cache, len(msgspec.json.encode(record)))
+                write_record(self._record, record)
+                self._move_into_place()
+            finally:
+                shutil.rmtree(self._staged, ignore_errors=True)
+
+    def _stage(self, listing: Listing, cache: Cache, fetch: Callable[[Blob], None]) -> tuple[File, ...]:
+        """Link, copy or unpack the files of a listing into the directory for staged files, and return them."""
+        can_link, make_room = self._can_link(cache.lock_file), partial(self._make_room, cache)
+        make_room(() if can_link else (file.size for file in listing.files))
+        files: dict[str, File] = {}
+        for listed, (blob, file) in zip(listing.files, _provide(listing.files, cache, fetch), strict=True):
+            if listed.origin is not None and (folder := listed.origin.unpack_into) is not None:
+                unpacked = unpack(blob, file.path, self._staged, folder, disk=self._disk, make_room=make_room)
+                files |= {each.path: each for each in unpacked}
+                continue
+            self._reserve(cache, 0 if can_link else file.size)
+            target = self._staged / file.path
+            target.parent.mkdir(parents=True, exist_ok=True)
+            target.unlink(missing_ok=True)
+            (os.link if can_link else shutil.copyfile)(blob, target)
+            files[file.path] = file
+        return tuple(files.values())
 
     def _move_into_place(self) -> None:
-        for folder, _, names in os.walk(self._staged):
+        for folder, _, names in os.walk(self._staged, topdown=False):
             target = self.directory / Path(folder).relative_to(self._staged)
             target.mkdir(parents=True, exist_ok=True)
             for name in names:
                 Path(folder, name).replace(target / name)
-        shutil.rmtree(self._staged)
+            Path(folder).rmdir()  # a directory takes space too, and an archive may have thousands
 
-    def _make_room(self, cache: Cache, copied: int) -> None:
-        """Make sure that the running downloads and a copy of `copied` bytes fit on the disks. Raises DownloadError."""
+    def _make_room(self, cache: Cache, sizes: Iterable[int]) -> None:
+        """Make sure that the running downloads, and files of these sizes in the pod, fit. Raises DownloadError."""
+        copied = 0
+        for size in sizes:
+            copied += self._disk.footprint(size)
+            if copied > self._disk.capacity:
+                break  # the sizes may come from an archive that takes hours to read
 
-        def lacking() -> int:
-            writes = [(cache.directory, cache.expected_bytes()), (self.state, copied)]
-            return max(
-                sum(size for other, size in writes if other.stat().st_dev == place.stat().st_dev) - free_bytes(place)
-                for place, _ in writes
-            )
+        def needs() -> list[tuple[Disk, int]]:
+            writes = [(cache.disk, cache.expected_bytes()), (self._disk, copied)]
+            return [(disk, sum(size for other, size in writes if other.device == disk.device)) for disk, _ in writes]
 
-        if (needed := lacking()) > 0:
-            cache.make_room(needed)
-        if (needed := lacking()) > 0:
-            raise DownloadError(Failure.NO_SPACE, f"the disk needs {needed / 1e6:.1f} MB more free space")
+        if (lacking := max(size - disk.room() for disk, size in needs())) > 0:
+            cache.make_room(lacking)
+        for disk, size in needs():
+            disk.check(size)
 
     def _reserve(self, cache: Cache, size: int) -> None:
-        """Make room for a file from an archive. An archive has many files, so the cache is read only if necessary."""
-        if size > free_bytes(self.state):
-            self._make_room(cache, size)
+        """Make room for one file. A dataset has many files, so the cache is read only if necessary."""
+        if size > self._disk.room():
+            self._make_room(cache, [size])
+        self._disk.check(size)
 
     def _can_link(self, file: Path) -> bool:
         """Return whether a hard link to `file` can be created in the pod's volume. Hard links cannot cross volumes."""
@@ -125,18 +135,6 @@ class PodCopy:
                 return file.matches(content)
         except OSError:
             return False
-
-
-def free_bytes(place: Path) -> int:
-    """Return how many bytes a download may write to the disk that holds `place`.
-
-    By default, the kubelet evicts pods when less than 10% of the disk is free. It might even evict the worker that is
-    serving the previous model. So the download must leave 10% of the disk free. If less than 10% is free before the
-    download, we assume that the kubelet is configured with a different threshold, and allow the use of all free space.
-    """
-    disk = shutil.disk_usage(place)
-    reserve = int(disk.total * _EVICTION_THRESHOLD)
-    return disk.free - reserve if disk.free >= reserve else disk.free
 
 
 def _provide(files: Sequence[File], cache: Cache, fetch: Callable[[Blob], None]) -> Iterator[tuple[Path, File]]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import errno
 import os
 import re
 from collections.abc import Callable, Iterable, Sequence
@@ -19,8 +18,16 @@ from pysedna.sedna.downloader.cache import Cache
 from pysedna.sedna.downloader.hub import PUBLIC_HUB, HubSource
 from pysedna.sedna.downloader.hub_url import URL_SYNTAX, parse_hub_url
 from pysedna.sedna.downloader.listing import Listing, fingerprint
-from pysedna.sedna.downloader.outcome import TOKEN, ChangedError, DownloadError, Failure, Report, UnavailableError
-from pysedna.sedna.downloader.pod_copy import PodCopy, free_bytes
+from pysedna.sedna.downloader.outcome import (
+    TOKEN,
+    ChangedError,
+    DownloadError,
+    Failure,
+    Report,
+    UnavailableError,
+    exit_code,
+)
+from pysedna.sedna.downloader.pod_copy import PodCopy
 from pysedna.sedna.downloader.settings import adopt_settings
 from pysedna.sedna.downloader.transfer import Source, Transfer
 from pysedna.sedna.downloader.web import WebSource
@@ -54,7 +61,7 @@ def main(arguments: Sequence[str]) -> int:
         return error.failure
     except OSError as error:
         _log(f"cannot store {url}: {error}")
-        return Failure.NO_SPACE if error.errno in (errno.ENOSPC, errno.EDQUOT) else Failure.INCOMPLETE
+        return exit_code(error)
     _log(f"{url} is ready" + (f", at {report}" if given.report else ""))
     return 0
 
@@ -96,7 +103,7 @@ def _use_source(source: Source, cache: Cache, copy: PodCopy, edition: str) -> Re
             raise DownloadError(error.failure, f"{error}, and the node has no usable copy") from None
         _log("using an earlier download, which may be outdated")
         return Report(installed.commit, is_offline=True)
-    copy.install(listing, cache, Transfer(source, listing, free_bytes(cache.directory), _log).fetch)
+    copy.install(listing, cache, Transfer(source, listing, cache.disk, _log).fetch)
     return Report(listing.commit)
 
 

@@ -14,6 +14,7 @@ from contextlib import AbstractAsyncContextManager, suppress
 from typing import NamedTuple, Protocol, TypeVar
 
 from pysedna.sedna.downloader.blob import Blob
+from pysedna.sedna.downloader.disk import Disk
 from pysedna.sedna.downloader.listing import File, Listing
 from pysedna.sedna.downloader.outcome import ChangedError, DownloadError, Failure, UnavailableError, UnreachableError
 
@@ -101,12 +102,12 @@ def range_start(headers: Mapping[str, str]) -> int | None:
 class Transfer:
     """Downloads the files of a listing.
 
-    :param room: the number of bytes that a file of unknown size may have.
+    :param disk: the disk that holds the blobs.
     :param log: is called with messages about the progress and about retries.
     """
 
-    def __init__(self, source: Source, listing: Listing, room: int, log: Callable[[str], None]) -> None:
-        self._source, self._listing, self._room, self._log = source, listing, room, log
+    def __init__(self, source: Source, listing: Listing, disk: Disk, log: Callable[[str], None]) -> None:
+        self._source, self._listing, self._disk, self._log = source, listing, disk, log
 
     def fetch(self, blob: Blob) -> None:
         """Append the rest of a file to its blob. Raises DownloadError, or OSError if writing fails."""
@@ -137,8 +138,7 @@ class Transfer:
                 end = position + len(chunk)
                 if file.has_size and end > file.size:
                     raise ChangedError(f"{file.path} has more than the listed {file.size} bytes")
-                if not file.has_size and end > self._room:
-                    raise DownloadError(Failure.NO_SPACE, f"{file.path} is larger than the free space of the disk")
+                self._disk.check(end - blob.size)
                 # A server that ignores the Range header resends bytes that we already have. Skip those bytes.
                 blob.append(chunk[blob.size - position :])
                 progress.reach(position := end)

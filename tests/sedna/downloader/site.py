@@ -9,10 +9,11 @@ import os
 import re
 import tarfile
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, TypeVar
 
 import pytest
@@ -33,6 +34,12 @@ def forbid_links(cache: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         link(source, target)
 
     monkeypatch.setattr(os, "link", link_within_a_volume)
+
+
+def limit_disk(monkeypatch: pytest.MonkeyPatch, free: Callable[[], int], total: int = 0) -> None:
+    """Let every disk report these numbers of bytes, and no limit on inodes."""
+    fixed = {"f_frsize": 1, "f_blocks": total, "f_files": 0, "f_favail": 0}
+    monkeypatch.setattr(os, "statvfs", lambda path: SimpleNamespace(f_bavail=free(), **fixed))
 
 
 class Site:
@@ -88,6 +95,7 @@ def serving(server: S) -> Iterator[S]:
 class WebServer(ThreadingHTTPServer):
     """Serves `content` at every path, and redirects from `/moved/PATH` to `/PATH`. It ignores If-Range.
 
+    - `moved_to` is the scheme and host to which the redirects lead, if that is another server
     - `status` is the answer to every request, with a web page as its body
     - `headers` are added to the answers, and None removes a header
     - each answer takes the next item of `versions` as its ETag, and otherwise a hash of `content`
@@ -106,6 +114,7 @@ class WebServer(ThreadingHTTPServer):
         self.status: int | None = None
         self.headers: dict[str, str | None] = {}
         self.versions: Iterator[str] = iter(())
+        self.moved_to = ""
         self.cuts: list[int] = []
         self.requests: list[tuple[str, str | None]] = []
 
@@ -120,7 +129,7 @@ class _Handler(BaseHTTPRequestHandler):
         if web.status:
             return self._send(web.status, b"\n<html>", {"Content-Type": "text/html"})
         if self.path.startswith("/moved/"):
-            return self._send(302, b"", {"Location": self.path.removeprefix("/moved")})
+            return self._send(302, b"", {"Location": web.moved_to + self.path.removeprefix("/moved")})
         body, status = web.content, 200
         headers = {"ETag": next(web.versions, f'"{hashlib.sha256(body).hexdigest()[:32]}"'), **web.headers}
         if not web.ignores_range and (part := re.fullmatch(r"bytes=(\d+)-(\d*)", asked)):

@@ -13,7 +13,6 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -21,7 +20,7 @@ from pysedna.sedna.downloader import Failure, Report, cache, program, transfer
 from pysedna.sedna.downloader.hub_files import select
 from pysedna.sedna.downloader.listing import File
 from pysedna.sedna.downloader.outcome import DownloadError
-from tests.sedna.downloader.site import forbid_links
+from tests.sedna.downloader.site import forbid_links, limit_disk
 from tests.sedna.fake_hub import WEIGHTS, FakeHub, running_hub
 from tests.support.waiting import TIMEOUT, eventually
 
@@ -243,24 +242,20 @@ def test_a_download_that_only_trickles_fails(hub: FakeHub, node: Node, monkeypat
 @pytest.mark.parametrize(
     ("free", "expected", "cached"),
     [
-        (100 + 60, b"n" * 30, {b"o" * 20, b"n" * 30}),
-        (100 + 45, b"n" * 30, {b"n" * 30}),
-        (100 + 30, Failure.NO_SPACE, {b"o" * 20}),
-        (99, b"n" * 30, {b"o" * 20, b"n" * 30}),
+        (10_000 + 6000, b"n" * 3000, {b"o" * 2000, b"n" * 3000}),
+        (10_000 + 4500, b"n" * 3000, {b"n" * 3000}),
+        (10_000 + 3000, Failure.NO_SPACE, {b"o" * 2000}),
+        (9900, b"n" * 3000, {b"o" * 2000, b"n" * 3000}),
     ],
     ids=["it fits", "it fits without other revisions", "it would cause evictions", "the kubelet has other thresholds"],
 )
 def test_a_download_does_not_fill_the_disk(
     hub: FakeHub, node: Node, monkeypatch: pytest.MonkeyPatch, free: int, expected: object, cached: set[bytes]
 ) -> None:
-    hub.push(b"o" * 20)
+    hub.push(b"o" * 2000)
     node.start("other", worker="other")
-    hub.push(b"n" * 30)  # needs 62 bytes, with the pod's copy and its config.json
-
-    def usage(path: Path) -> SimpleNamespace:
-        return SimpleNamespace(total=1000, free=free + 2 + 20 - sum(map(len, node.blobs())) - 3 * (free < 100))
-
-    monkeypatch.setattr(shutil, "disk_usage", usage)
+    hub.push(b"n" * 3000)  # needs 6002 bytes, with the pod's copy and its config.json
+    limit_disk(monkeypatch, lambda: free + 2 + 2000 - sum(map(len, node.blobs())), total=100_000)
     assert (node.start("pod"), node.blobs().keys()) == (expected, cached)
 
 

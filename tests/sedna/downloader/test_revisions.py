@@ -4,17 +4,14 @@ from __future__ import annotations
 
 import itertools
 import os
-import shutil
 from collections.abc import Iterator
-from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
 from pysedna.sedna.downloader import Failure, cache
-from tests.sedna.downloader.site import Site, WebServer, serving
+from tests.sedna.downloader.site import Site, WebServer, limit_disk, serving
 
-SIZE = 100
+SIZE = 1000
 
 
 class Worker:
@@ -38,11 +35,7 @@ class Worker:
 
     def limit_disk(self, models: int) -> None:
         """Leave room for a number of cached models, and for the copy of one pod."""
-
-        def usage(path: Path) -> SimpleNamespace:
-            return SimpleNamespace(total=0, free=(models + 1 - len(self.cached())) * SIZE)
-
-        self._monkeypatch.setattr(shutil, "disk_usage", usage)
+        limit_disk(self._monkeypatch, lambda: (models + 1 - len(self.cached())) * SIZE + 1)  # 1 for a receipt
 
 
 @pytest.fixture

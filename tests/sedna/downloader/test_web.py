@@ -9,18 +9,19 @@ import io
 import itertools
 import os
 import shutil
+import ssl
 import time
 import zipfile
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
+import trustme
 
 from pysedna.sedna.downloader import Failure, blob, transfer
 from pysedna.sedna.downloader.checksums import stated_checksums
-from tests.sedna.downloader.site import LARGE, OTHER, Site, WebServer, serving, tar
+from tests.sedna.downloader.site import LARGE, OTHER, Site, WebServer, limit_disk, serving, tar
 
 MODEL, NEWER = {"m.bin": LARGE}, {"m.bin": OTHER}
 CUT = len(LARGE) * 3 // 10
@@ -318,7 +319,7 @@ def test_an_archive_is_unpacked_only_inside_the_directory(
 def test_a_file_of_unknown_size_does_not_fill_the_disk(
     web: WebServer, site: Site, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
-    monkeypatch.setattr(shutil, "disk_usage", lambda path: SimpleNamespace(total=0, free=CUT))
+    limit_disk(monkeypatch, lambda: CUT - sum(blob.stat().st_size for blob in site.blobs()))
     web.ignores_range, web.framing, web.content = True, "chunks", tar(MODEL) if name == "m.tgz" else LARGE
     assert site.start("pod", web.url.replace("m.bin", name)) == Failure.NO_SPACE
     assert max(file.stat().st_size for file in site.pods.parent.rglob("*")) <= CUT
@@ -328,16 +329,13 @@ def test_a_file_of_unknown_size_does_not_fill_the_disk(
 def test_a_full_disk_loses_only_as_many_of_the_oldest_downloads_as_needed(
     web: WebServer, site: Site, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
-    def usage(path: Path) -> SimpleNamespace:
-        return SimpleNamespace(total=0, free=capacity - sum(blob.stat().st_size for blob in site.blobs()))
-
     for age, worker in enumerate(("old", "recent")):
         web.content = worker.encode().ljust(len(LARGE))
         site.start(worker, web.url, f"--worker={worker}")
         os.utime(max(site.cache.glob("*/leases/*"), key=os.path.getmtime), (time.time() - 99 + age,) * 2)
     web.content = tar(MODEL) if name == "m.tgz" else LARGE
     capacity = 3 * len(LARGE) + len(web.content) - 1
-    monkeypatch.setattr(shutil, "disk_usage", usage)
+    limit_disk(monkeypatch, lambda: capacity - sum(blob.stat().st_size for blob in site.blobs()))
     assert site.start("pod", web.url.replace("m.bin", name)) == MODEL
     assert {blob.read_bytes()[:6] for blob in site.blobs()} == {b"recent", web.content[:6]}
     web.status, capacity = 503, 0
@@ -350,3 +348,20 @@ def test_two_urls_share_a_directory(web: WebServer, site: Site) -> None:
     (site.pods / "pod/m.bin").unlink()
     assert site.start("pod", web.url) == {"m.bin": LARGE, "m.bin2": LARGE}
     assert web.sent == 2 * len(LARGE)
+
+
+def test_a_redirect_may_lead_to_https_but_not_away_from_it(
+    web: WebServer, site: Site, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    authority, context, secure = trustme.CA(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), WebServer()
+    authority.issue_cert("127.0.0.1").configure_cert(context)
+    authority.cert_pem.write_to_path(tmp_path / "ca.pem")
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
+    secure.socket = context.wrap_socket(secure.socket, server_side=True)
+    http, https = f"http://127.0.0.1:{web.server_port}", f"https://127.0.0.1:{secure.server_port}"
+    web.moved_to, secure.moved_to = https, http
+    with serving(secure):
+        assert site.start("up", f"{http}/moved/m.bin") == MODEL
+        assert site.start("down", f"{https}/moved/m.bin") == Failure.INCOMPLETE
+        assert site.start("up and down", f"{http}/moved/moved/m.bin") == Failure.INCOMPLETE
+    assert web.sent == 0
