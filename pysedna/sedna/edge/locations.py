@@ -20,6 +20,7 @@ SYSTEM_DIRECTORIES = (
     *("/proc", "/root", "/run", "/sbin", "/sys", "/usr", "/var"),
     *("/nix", "/ostree", "/snap", "/sysroot"),  # where some Linux distributions keep their system files
     *("/opt/bin", "/opt/cni", "/opt/containerd", "/opt/nri", "/srv/kubernetes"),
+    "/opt/kb-data",  # the database of Sedna's knowledge base, which all namespaces share
     "/rootfs",  # where the node's root file system is mounted in the local controller's container
 )
 _SYSTEM = tuple(PurePosixPath(directory).parts for directory in SYSTEM_DIRECTORIES)

@@ -14,7 +14,7 @@ from pysedna.sedna.edge import HostPaths
         ("/", "/data/..x", "/data/../etc /data/.. etc ./data /rootfs/etc /proc/1/root /home/me/.ssh"),
         ("/data/ /models", "/data /data/a/b //models/m", "/ /database /output"),
         ("/ /dev/video0", "/data /dev/video0", "/dev /dev/sda"),
-        ("/opt /home", "/opt/models /home/me", "/opt /opt/cni/bin"),
+        ("/opt /home", "/opt/models /home/me", "/opt /opt/cni/bin /opt/kb-data /opt/kb-data/kb.sqlite3"),
         ("", "", "/data"),
     ],
 )
