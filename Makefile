@@ -38,7 +38,7 @@ COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-di
 # Some tests start many interpreters: without bytecode each would compile every module again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo demo-controller demo-partition demo-llm test-llm test test-all test-properties soak kube test-kube test-matrix test-lower-bounds test-releases test-fleet test-platform test-e2e bench coverage format lint lint-workflows docs protocol bpf check-bpf dist release clean
+.PHONY: help demo demo-controller demo-partition demo-llm test-llm test test-all test-properties soak kube test-kube test-matrix test-lower-bounds test-releases test-fleet test-platform test-e2e bench coverage format lint lint-workflows docs protocol bpf check-bpf dist clean
 
 help:  ## what can be made
 	@sed -n 's/^\([a-z0-9%-]*\):.*## /\1\t/p' Makefile | sed 's/%\t/X.Y\t/' | awk -F '\t' '{printf "  make %-19s %s\n", $$1, $$2}'
@@ -167,16 +167,13 @@ check-bpf:  ## check that the committed BPF objects match their sources
 	@for source in $(BPF_SOURCES); do $(call COMPILE_BPF,build/check.bpf.o) || exit; \
 		cmp -s build/check.bpf.o $${source%.c}.o || { echo "$${source%.c}.o does not match its source: run make bpf" >&2; exit 1; }; done
 
-dist:  ## build the archives for PyPI, and check them
+dist:  ## build the archives for PyPI, and check them (TAG=vX.Y.Z also checks their version)
 	@test -x .venv-dist/bin/python || $(PYTHON) -m venv .venv-dist
 	.venv-dist/bin/python -m pip --disable-pip-version-check install --quiet build twine
 	rm -rf dist
 	.venv-dist/bin/python -m build >/dev/null
 	.venv-dist/bin/python -m twine check --strict dist/*
-
-release: dist  ## upload the archives to PyPI (TAG=vX.Y.Z)
-	@test -f "dist/pysedna-$(TAG:v%=%).tar.gz" || { echo "TAG must be v and the version in setup.cfg, got '$(TAG)'" >&2; exit 2; }
-	.venv-dist/bin/python -m twine upload --non-interactive dist/*
+	@test -z "$(TAG)" || test -f "dist/pysedna-$(TAG:v%=%).tar.gz" || { echo "TAG must be v and the version in setup.cfg, got '$(TAG)'" >&2; exit 2; }
 
 clean:  ## remove the virtual environments and every cache
 	rm -rf .venv .venv-* build dist *.egg-info .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache

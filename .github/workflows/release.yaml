@@ -15,17 +15,26 @@ jobs:
       - uses: actions/setup-python@v5
         with: {python-version: "3.13"}
       - run: make lint test-all test-kube
-  publish:
-    needs: test
+  build:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
-    environment: pypi
-    permissions:
-      contents: read
-      id-token: write # twine exchanges this token for one of PyPI
     steps:
       - uses: actions/checkout@v4
         with: {persist-credentials: false}
       - uses: actions/setup-python@v5
         with: {python-version: "3.13"}
-      - run: make release TAG="$GITHUB_REF_NAME"
+      - run: make dist TAG="$GITHUB_REF_NAME"
+      - uses: actions/upload-artifact@v4
+        with: {name: dist, path: dist/, if-no-files-found: error}
+  # Any code in this job could publish in our name. So the job checks nothing out, installs nothing and builds nothing.
+  publish:
+    needs: [test, build]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    environment: pypi
+    permissions:
+      id-token: write # exchanged for a token of PyPI
+    steps:
+      - uses: actions/download-artifact@v4
+        with: {name: dist, path: dist/}
+      - uses: pypa/gh-action-pypi-publish@release/v1
