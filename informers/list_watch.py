@@ -14,7 +14,6 @@ from typing import Generic, Protocol, Self
 
 import msgspec
 
-from informers.doubt import Doubt
 from informers.key import ObjectKey
 from informers.objects.compression import Compress
 from informers.objects.models import ModelT
@@ -163,8 +162,6 @@ class ListWatch(Protocol):
     Sources for the same server can share one `Outage` object. When one of their reflectors finds that the server is
     down or back, the other reflectors know it too. `watch_list_support` can be shared in the same way.
     """
-    doubt: Doubt | None = None
-    """Tells the reflectors of one client to resume their watches, after a request or a watch has timed out."""
     compress: Compress | None = None
     """The function that informers call to compress the objects they receive. If None, the cache is not compressed."""
 

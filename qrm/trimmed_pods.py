@@ -83,7 +83,6 @@ class TrimmedPods(ListWatch):
         self.description = source.description
         self.watch_list_support = source.watch_list_support
         self.outage = source.outage
-        self.doubt = source.doubt
 
     def list(self, **options: Any) -> ObjectList:
         """See `ListWatch.list`."""

@@ -27,7 +27,6 @@ from informers.cache.reflector_core import (
 )
 from informers.cache.sink import EVENT_TYPES, Sink, runs
 from informers.cache.status import ReflectorCounters, ReflectorStatus
-from informers.doubt import Doubt
 from informers.errors import ExpiredError
 from informers.key import ObjectKey
 from informers.list_watch import WATCH_GRACE, ListWatch, Versions, WatchEvent, WatchListSupport, WatchStream
@@ -85,7 +84,6 @@ class Reflector:
         self._shared_source, self._source = source, source.for_one_reader()
         self._page_size = config.page_size
         self._watch_list_support = source.watch_list_support or WatchListSupport()
-        self._doubt = source.doubt or Doubt()
         self._sink = sink
         self._resync = resync
         self._request_timeout = request_timeout
@@ -104,7 +102,7 @@ class Reflector:
         self._threads: list[threading.Thread] = []
         self._stopped = False
         self._stream: WatchStream | None = None
-        self._overdue = self._doubted = False  # why another thread has closed the current watch
+        self._overdue = False  # whether the keeper thread has closed the current watch
         self._pending_bytes, self._extended_to = 0, -math.inf  # see `_deadline`
         self._catch_up_due = self._replaying = False
         self._waiting = False
@@ -126,7 +124,6 @@ class Reflector:
                 threading.Thread(target=self._run, name=f"reflector {self.name}", daemon=True),
                 threading.Thread(target=self._keep, name=f"reflector keeper {self.name}", daemon=True),
             ]
-            self._doubt.add_listener(self._resume_watch)
             for thread in self._threads:
                 thread.start()
 
@@ -186,15 +183,6 @@ class Reflector:
         if source is not self._shared_source:
             source.interrupt()
 
-    def _resume_watch(self) -> None:
-        """Close the watch after another request has timed out, so that the request thread opens a new watch."""
-        with self._condition:
-            stream = self._stream
-            if stream is None or self._replaying or not self._core.may_interrupt:
-                return
-            self._doubted = True
-        stream.close()
-
     def list_versions(self) -> tuple[Versions, str] | None:
         """Ask the source for the uid and resourceVersion of every object; see `ListWatch.versions`.
 
@@ -217,7 +205,6 @@ class Reflector:
             self._stopped = True
             stream = self._stream
             self._condition.notify_all()
-        self._doubt.remove_listener(self._resume_watch)
         if stream is not None:
             stream.close()
         self._source.interrupt()
@@ -507,12 +494,9 @@ class Reflector:
             return
         if overdue:
             self._core.on_silence(now)
-            if self._core.failure is not None:
-                self._doubt.on_timeout()
+            self._source.drop_idle_connections()
         elif failure is not None:
             self._core.on_error(now, failure)
-        elif self._doubted:
-            self._core.on_interrupted()
         else:
             self._core.on_close(now)
 
@@ -578,7 +562,7 @@ class Reflector:
         with self._condition:
             self._core.on_open(self._clock.now())
             self._stream = stream
-            self._overdue = self._doubted = False
+            self._overdue = False
             self._pending_bytes = 0
             unwanted = self._stopped or self._catch_up_due
             self._condition.notify_all()  # tell the thread that closes silent watches about the new watch's deadline

@@ -175,7 +175,6 @@ class ReflectorCore:
         self._checked_at = -math.inf  # when a response last showed that the server has reached `version`
         self._needs_check = True  # whether `may_resume` must be called before the next watch
         self._ended_on_time = False  # whether the server ended the most recent watch at the requested time
-        self._was_interrupted = False  # whether `on_interrupted` was called since a watch last ended on time
         self._silent_watches = 0  # how many watches have timed out since the last sign of life
         # The open stream
         self._collecting = False
@@ -448,20 +447,6 @@ class ReflectorCore:
         quiet = now - self._last_activity
         self.failure = Failure(FailureKind.SILENT, f"nothing received on the watch for {quiet:.0f} s")
 
-    @property
-    def may_interrupt(self) -> bool:
-        """Whether the watch may be closed because another request has timed out. May be called from another thread.
-
-        An interruption must not cause a list. So a streamed list is not interrupted. And after an interruption, the
-        next watch is spared until it has received something. Otherwise, frequent timeouts could keep all bookmarks from
-        arriving, and the resourceVersion would expire.
-        """
-        return self.phase is Phase.WATCHING and (not self._was_interrupted or self._received > 0)
-
-    def on_interrupted(self) -> None:
-        """Report that the watch was closed as `may_interrupt` allows. That is neither a failure nor a sign of life."""
-        self.opened_at, self._was_interrupted = None, True
-
     def on_close(self, now: float) -> None:
         """Report that the watch ended without an error."""
         self._last_activity = now
@@ -473,7 +458,7 @@ class ReflectorCore:
             return
         self.opened_at = self.failure = None
         self._short_watches = self._silent_watches = 0
-        self._ended_on_time, self._was_interrupted = True, False
+        self._ended_on_time = True
         self._backoff.record_success(math.inf)
         # A restore of etcd includes a restart of the API servers, which would have ended this watch early. So the
         # server's version needs no check, which can be expensive with a selector. An occasional check remains, because

@@ -106,7 +106,7 @@ class Client:
         :param user_agent: the User-Agent header; by default the name of the program
         :param timeout: the default time limit for a whole call, in seconds (30); None means no limit
         :param qps: the maximum number of requests per second, with bursts of up to `burst` requests (by default twice
-            `qps`). None means no limit. The limit does not apply to leader election
+            `qps`). None means no limit. The limit does not apply to watches or to leader election
         :param impersonate: the user to act as, given as a name or an `Impersonation`. It replaces all impersonation
             fields of the kubeconfig (``as``, ``as-groups`` and so on)
         :param managed_fields: keep metadata.managedFields, which are removed from all objects by default

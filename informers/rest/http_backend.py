@@ -35,7 +35,6 @@ class HttpBackend:
         self._discovery = Discovery(self._fetch)
         self._watch_list_support: dict[str, WatchListSupport] = {}
         self.outage = Outage()
-        self.doubt = transport.doubt
 
     @property
     def server(self) -> str:

@@ -15,7 +15,6 @@ from urllib.parse import quote
 
 import msgspec
 
-from informers.doubt import Doubt
 from informers.errors import ScopeError
 from informers.key import ObjectKey
 from informers.list_watch import Outage, WatchListSupport, WatchStream
@@ -167,7 +166,6 @@ class Backend(Protocol):
 
     outage: Outage
     """Coordinates the reconnection attempts of all informers that read from this server."""
-    doubt: Doubt
     """Replaces the connections of the client and of its informers after a timeout."""
 
     @property

@@ -364,7 +364,6 @@ class Resource(Generic[ModelT]):
             watch_list_support=self._backend.watch_list_support(self.description),
             compress=self._compression.for_kind((self._name, metadata_only)) if self._compression else None,
             outage=self._backend.outage,
-            doubt=self._backend.doubt,
             cancel_scope=self._backend.cancel_scope,
             drop_idle_connections=self._backend.drop_idle_connections,
         )

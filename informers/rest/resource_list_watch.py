@@ -6,7 +6,6 @@ import copy
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 
-from informers.doubt import Doubt
 from informers.list_watch import ListWatch, ObjectList, Outage, Versions, WatchListSupport, WatchStream
 from informers.objects.compression import Compress
 from informers.rest.request import ResourceInfo
@@ -47,7 +46,6 @@ class ResourceListWatch(ListWatch):
         description: str,
         watch_list_support: WatchListSupport,
         outage: Outage,
-        doubt: Doubt,
         compress: Compress | None,
         cancel_scope: Callable[[Cancellation], AbstractContextManager[None]],
         drop_idle_connections: Callable[[], None],
@@ -55,7 +53,6 @@ class ResourceListWatch(ListWatch):
         self.description = description
         self.watch_list_support = watch_list_support
         self.outage = outage
-        self.doubt = doubt
         self.compress = compress
         self._known_info = known_info
         self._read = read

@@ -12,8 +12,8 @@ Redirects are not followed. A request is retried in three cases:
   repeated on a new connection. A write is not repeated, because the server might have processed it.
 
 Each attempt is reported to the callback `on_request`. A network or TLS failure becomes a `TransportError`, which names
-the address and says whether a write may have taken effect (see `error_mapping.py`). A timeout also replaces the
-client's other connections (see `informers/doubt.py`).
+the address and says whether a write may have taken effect (see `error_mapping.py`). A timeout also drops the
+idle connections, because they may lead to the same hung server. Watches and other requests in flight are left alone.
 """
 
 from __future__ import annotations
@@ -33,7 +33,6 @@ from urllib.parse import urlencode
 
 import msgspec
 
-from informers.doubt import Doubt
 from informers.errors import (
     ApiError,
     ClientClosed,
@@ -144,7 +143,6 @@ class Transport:
         self._on_request = on_request
         self._on_warning = warning_logger() if on_warning is None else on_warning
         self._clock = clock or MonotonicClock()
-        self.doubt = Doubt(self._credentials.drop_idle_connections, self._clock)
         self._bucket: BucketRateLimiter | None = None
         if qps is not None:
             burst = max(1, int(qps * 2)) if burst is None else burst
@@ -221,14 +219,14 @@ class Transport:
     def failure(self, raised: Exception, exchange: Exchange, call: Call) -> InformersError:
         """Translate `raised`, the exception that ended a request, into the error to raise to the caller.
 
-        If the request has timed out, this method also replaces the client's other connections.
+        If the request has timed out, this method also drops the client's idle connections.
         """
         if self._closed:
             return ClientClosed(f"the client of {self.server} was closed during {call.method} {call.path}")
         error = translate(raised, exchange, self.server, call.verb, call.resource, call.key, is_write=call.is_write)
         if isinstance(error, RequestTimeout):
             self._credentials.endpoint.pool.on_timeout(exchange)
-            self.doubt.on_timeout()
+            self.drop_idle_connections()
         return error
 
     def drop_idle_connections(self) -> None:
@@ -283,7 +281,7 @@ class Transport:
             return False
 
     def _throttle(self, call: Call, deadline: float | None) -> None:
-        if self._bucket is None or is_urgent():
+        if self._bucket is None or is_urgent() or call.verb == "watch":  # client-go does not limit watches either
             return
         wait = self._bucket.reserve(_left(deadline))
         if wait == math.inf:

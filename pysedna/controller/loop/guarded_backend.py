@@ -103,7 +103,6 @@ class GuardedBackend:
         self.server = backend.server
         self.namespace = backend.namespace
         self.outage = backend.outage
-        self.doubt = backend.doubt
         self.watch_list_support = backend.watch_list_support
         self.cancel_scope = backend.cancel_scope
         self.drop_idle_connections = backend.drop_idle_connections

@@ -28,7 +28,7 @@ from informers import (
     WatchEvent,
     WatchStream,
 )
-from informers.cache import Doubt, Outage, WatchListSupport
+from informers.cache import Outage, WatchListSupport
 from informers.redaction import redact
 from informers.rest import Command, Malformed, ObjectDecoder, Request
 from informers.support import is_secret_path, redact_secret_message, redact_status
@@ -102,7 +102,6 @@ class FakeBackend:
         self.on_exec: Callable[[ObjectKey, Sequence[str]], CommandResult] = lambda pod, command: CommandResult()
         self.listeners: list[Callable[[Event], None]] = []
         self.outage = Outage()
-        self.doubt = Doubt()
         self._clock = clock
         self._failures: list[_Failure] = []
         self._streams: set[FakeStream] = set()

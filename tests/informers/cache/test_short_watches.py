@@ -120,32 +120,6 @@ def test_the_time_for_opening_a_watch_counts_as_silence(now, seconds):
     assert core.open_timeout(now) == seconds
 
 
-def test_an_interrupted_watch_is_resumed_at_once_without_a_failure_and_confirms_nothing():
-    core = watching("10")
-    assert core.may_interrupt
-    core.on_interrupted()
-    assert (core.next(0.1), core.failure, core.current_at) == (RequestWatch("10", 10, False, None), None, 0)
-
-
-@pytest.mark.parametrize("progress", [lambda core: core.on_event(8, "BOOKMARK", "11"), lambda core: renew(core, 10)])
-def test_after_an_interruption_the_next_watch_is_spared_until_its_version_could_advance(progress):
-    core = watching("10")
-    core.on_interrupted()
-    core.next(0)
-    core.on_open(0)
-    assert not core.may_interrupt
-    progress(core)
-    assert core.may_interrupt
-
-
-def test_a_streamed_list_may_be_interrupted_only_when_it_is_complete():
-    core = streaming()
-    core.on_event(1, "ADDED", "5")
-    assert not core.may_interrupt
-    core.on_event(2, "BOOKMARK", "20", initial_events_end=True)
-    assert core.may_interrupt
-
-
 def test_repeated_hangs_are_given_up_quickly_but_a_slow_server_gets_a_long_attempt_now_and_then():
     core, now, timeouts = listed(), 0.0, []
     for _ in range(6):

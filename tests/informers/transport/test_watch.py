@@ -345,3 +345,10 @@ def test_events_that_have_arrived_over_tls_are_one_batch(afterwards, serve, serv
         read.set()
         with pytest.raises(TransportError):
             stream.read_batch()
+
+
+def test_watches_do_not_count_against_the_rate_limit(serve, connect):
+    resource = connect(serve(stream_of(line())), qps=0.0001, burst=3).resource("v1", "Pod")
+    for _ in range(5):
+        with resource.watch() as stream:
+            assert next(stream).object.name == "a"

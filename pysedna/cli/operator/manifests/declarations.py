@@ -8,7 +8,7 @@ from typing import NoReturn, cast
 import click
 
 from informers import Client, Json, Kind, ObjectKey, kind_of
-from informers.cache import Doubt, Outage, WatchListSupport
+from informers.cache import Outage, WatchListSupport
 from informers.rest import Backend
 from pysedna.cli.common import Failure
 from pysedna.cli.operator.controller_module import ControllerModule
@@ -131,7 +131,6 @@ class _NoCluster:
         self.namespace = namespace
         self.server = "no cluster"
         self.outage = Outage()
-        self.doubt = Doubt()
 
     def watch_list_support(self, resource: str) -> WatchListSupport:
         return WatchListSupport()

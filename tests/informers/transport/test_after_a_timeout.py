@@ -1,4 +1,4 @@
-"""One timeout puts all connections of a client in doubt, but aborts no request and causes no list."""
+"""A timeout drops the idle connections of a client, but touches no watch and no other request."""
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -7,12 +7,10 @@ from contextlib import nullcontext
 import pytest
 
 from informers import Client, ReflectorConfig, RequestTimeout
-from informers.doubt import Doubt
 from informers.transport.urgency import urgent
 from tests.informers.transport.test_watch import line
 from tests.support.balancer import Balancer
 from tests.support.waiting import TIMEOUT, eventually
-from workqueue.testing import FakeClock
 
 LONG_WATCHES = ReflectorConfig(watch_timeout=3600)
 
@@ -22,35 +20,35 @@ def time_out(client, path="/slow"):
         client.raw("GET", path, timeout=0.05)
 
 
-def test_further_timeouts_are_ignored_for_ten_seconds():
-    clock, calls = FakeClock(), []
-    doubt = Doubt(lambda: calls.append(("drop", clock.now() - start)), clock)
-    doubt.add_listener(lambda: calls.append(("resume", clock.now() - start)))
-    start = clock.now()
-    for _ in range(15):
-        doubt.on_timeout()
-        clock.advance(1)
-    assert calls == [("drop", 0), ("resume", 0), ("drop", 10), ("resume", 10)]
-
-
-def test_after_a_timeout_the_watches_and_the_idle_connections_of_a_hung_server_are_replaced(
-    cluster, namespace, informers, tmp_path
-):
+def test_after_a_timeout_the_idle_connections_to_a_hung_server_are_not_used(cluster, tmp_path):
     with Balancer(cluster.kubeconfig, tmp_path) as balancer, Client.from_kubeconfig(balancer.kubeconfig) as client:
-        secrets = client.resource("v1", "Secret")
-        informer = informers(secrets.list_watch(namespace=namespace), LONG_WATCHES, request_timeout=3600)
-        informer.start()
-        eventually(lambda: informer.status().sources[0].connected_age is not None)
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(client.raw, ["GET"] * 20, ["/version"] * 20))
         balancer.hang()
-        missed = cluster.client.resource("v1", "Secret").create({"metadata": {"namespace": namespace, "name": "a"}})
         time_out(client, "/version")
-        informer.wait_for(missed, TIMEOUT)
-        secrets.delete(missed.key, timeout=TIMEOUT)
-        (status,) = informer.status().sources
-        assert (status.snapshots, status.watches, status.failures) == (1, 2, 0)
-        informer.stop()
+        assert client.raw("GET", "/version", timeout=TIMEOUT)
+
+
+def test_an_informer_keeps_its_watch_when_another_request_times_out(serve, connect, informers):
+    timed_out = threading.Event()
+
+    def handle(connection, request):
+        if "limit=" in request.path:
+            return connection.answer({"kind": "PodList", "metadata": {"resourceVersion": "1"}, "items": []})
+        if "watch=" in request.path:
+            connection.start_chunks()
+            timed_out.wait(TIMEOUT)
+            connection.chunk(line(version="2"))
+        return connection.wait_for_end()
+
+    client = connect(serve(handle))
+    informer = informers(client.resource("v1", "Pod").list_watch(), LONG_WATCHES)
+    informer.start()
+    eventually(lambda: informer.status().sources[0].connected_age is not None)
+    time_out(client)
+    timed_out.set()
+    eventually(lambda: informer.status().objects)
+    assert informer.status().sources[0].watches == 1
 
 
 def test_a_timeout_aborts_no_list_no_write_and_no_watch_of_the_user(serve, connect, informers):
