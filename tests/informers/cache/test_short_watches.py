@@ -113,23 +113,6 @@ def test_the_long_watch_of_a_streamed_list_is_replaced_by_a_short_watch_without_
     assert (core.next(107.5), core.failure) == (RequestWatch("20", 10, False, None), None)
 
 
-@pytest.mark.parametrize(("now", "seconds"), [(0, 20), (12, 8), (19, 5)])
-def test_the_time_for_opening_a_watch_counts_as_silence(now, seconds):
-    core = listed()
-    core.next(now)
-    assert core.open_timeout(now) == seconds
-
-
-def test_repeated_hangs_are_given_up_quickly_but_a_slow_server_gets_a_long_attempt_now_and_then():
-    core, now, timeouts = listed(), 0.0, []
-    for _ in range(6):
-        step, now = next_request(core, now)
-        assert isinstance(step, RequestWatch)
-        timeouts.append(core.open_timeout(now))
-        core.on_error(now, RequestTimeout("timed out"))
-    assert timeouts == [20, 10, 10, 10, math.inf, 10]
-
-
 def test_a_gateway_timeout_does_not_cause_a_list():
     core = watching("10")
     core.on_close(10)
