@@ -126,6 +126,8 @@ class DeltaFIFO:
         self._by_namespace = bool(namespaces)
         # The number of keys that must be popped before all objects of the first `replace` call have been processed.
         self._initial = 0
+        # The number of keys that must be popped together, because they include the changes of a relist.
+        self._relisted = 0
         self._processing = False
         self._interrupted = False
         self._closed = False
@@ -213,6 +215,8 @@ class DeltaFIFO:
                 behind = next((index for index, key in enumerate(reversed(self._queue)) if key in initial), None)
                 if behind is not None:
                     self._initial = max(self._initial, len(self._queue) - behind)
+            else:
+                self._relisted = len(self._queue)
             self._condition.notify_all()
 
     def resync(self) -> None:
@@ -260,7 +264,9 @@ class DeltaFIFO:
             result.append(batch[0])
             not_coroutine(process(batch[0], is_initial), "process")
 
-        self.pop_batch(process_first, 1, timeout)
+        with self._condition:
+            self._wait(timeout)
+            self._process(process_first, 1)
         return result[0]
 
     def pop_batch(
@@ -271,23 +277,18 @@ class DeltaFIFO:
         An entry holds the deltas of one object. The call waits only until one entry is available. A batch never mixes
         the objects of the first list (see `replace`) with the entries that follow that list.
 
+        A relist is the exception to both limits. All its changes are in one batch, together with the entries before
+        them, so that the consumer can apply the relist in one step, as client-go does since Kubernetes 1.36.
+
         :param process: called as ``process(entries, is_initial)``
         :param limit: the maximum number of entries
         :param timeout: seconds to wait in total; None for no limit
         """
         with self._condition:
             self._wait(timeout)
-            is_initial = not self.has_synced()
-            # `is_initial` tells `process` that the whole batch consists of objects from the first `replace` call. So
-            # end the batch at the last of those objects, and leave the later changes for the next batch.
-            batch = self._take(min(limit, self._initial) if self._initial else limit)
-            self._processing = True
-            try:
-                not_coroutine(process(batch, is_initial), "process")
-            finally:
-                self._processing = False
-                self._initial = max(0, self._initial - len(batch))
-            return len(batch)
+            # `is_initial` tells `process` that the batch consists of objects from the first `replace` call. So end the
+            # batch at the last of those objects, and leave the later changes for the next batch.
+            return self._process(process, max(self._relisted, min(limit, self._initial or limit)))
 
     def has_synced(self) -> bool:
         """Return whether all objects that the first `replace` call queued have been popped and processed."""
@@ -312,6 +313,17 @@ class DeltaFIFO:
             return len(self._items)
 
     # ---- internal
+
+    def _process(self, process: Callable[[Sequence[Deltas], bool], object], limit: int) -> int:
+        is_initial, batch = not self.has_synced(), self._take(limit)
+        self._relisted = max(0, self._relisted - len(batch))
+        self._processing = True
+        try:
+            not_coroutine(process(batch, is_initial), "process")
+        finally:
+            self._processing = False
+            self._initial = max(0, self._initial - len(batch))
+        return len(batch)
 
     def _transform_list(self, objs: Iterable[Object], kept: set[ObjectKey]) -> list[Object]:
         listed = []

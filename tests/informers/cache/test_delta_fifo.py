@@ -547,3 +547,17 @@ def test_the_first_list_ends_with_its_last_item_wherever_that_was_queued():
         ([["Added x@1", "Replaced x@3"], ["Replaced y@2"]], True),
         ([["Added z@4"]], False),
     ]
+
+
+@pytest.mark.parametrize("popped", [0, 3, 5], ids=["before the first list", "during the first list", "after it"])
+def test_a_relist_is_one_batch_whatever_the_limit_is(popped):
+    known = Indexer()
+    fifo = DeltaFIFO(known)
+    fifo.replace([pod(name) for name in "abcde"])
+    for _ in range(popped):
+        fifo.pop(lambda deltas, initial: known.add(deltas[-1].object))
+    fifo.replace([pod(name) for name in "fghij"])
+    for name in "klm":
+        fifo.add(pod(name))
+    assert [fifo.pop_batch(lambda batch, initial: None, limit=2) for _ in range(3)] == [10, 2, 1]
+    assert fifo.has_synced()
