@@ -15,11 +15,11 @@ spec:
           annotations:
             summary: No manager leads, so no job is started or changed
         - alert: PysednaCacheOutdated
-          expr: max by (pod, name) (informer_lag_seconds) > 300
+          expr: max by (pod, name) (informer_lag_seconds) > 660 # a healthy watch may be silent for 10 minutes
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.pod }} has received nothing about {{ $labels.name }} for more than 5 minutes"
+            summary: "{{ $labels.pod }} has received nothing about {{ $labels.name }} for more than 11 minutes"
         # Other operators export pysedna_objects too. The controllers named edge-* count the learning jobs a second time.
         - alert: PysednaObjectStalled
           expr: sum by (controller, reason) (pysedna_objects{job=~".*pysedna-manager",controller!~"edge-.*",stalled="true"}) > 0

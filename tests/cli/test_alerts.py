@@ -37,7 +37,7 @@ CASES = {
     "a pause": (objects("Unknown", "Paused"), HOUR, ""),
     "a ready object": (objects("True", "ChildrenReady"), HOUR, ""),
     "a cache that lags": ('informer_lag_seconds{job="JOB",name="v1 Pod"}', "0+60x60", "OperatorCacheStale"),
-    "a quiet cache": ('informer_lag_seconds{job="JOB",name="v1 Pod"}', "60x60", ""),
+    "a quiet cache": ('informer_lag_seconds{job="JOB",name="v1 Pod"}', "599x60", ""),
     "a cache that never syncs": ('informer_synced{job="JOB",name="v1 Pod"}', "0x60", "OperatorCacheStale"),
     "an optional kind": ('informer_synced{job="JOB",name="optional.example.com/v1 Thing in a"}', "0x60", ""),
     "a hung reconcile": ('workqueue_longest_running_processor_seconds{job="JOB"}', "0+60x60", "OperatorReconcileHangs"),

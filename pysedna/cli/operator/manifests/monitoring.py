@@ -47,9 +47,9 @@ def prometheus_rule(key: ObjectKey, leases: Sequence[str], optional: Sequence[Gr
             "15m",
             f"{failed}. The message of the condition and the operator's log say why",
         ),
-        _alert(
+        _alert(  # a healthy watch may be silent for 10 minutes
             "OperatorCacheStale",
-            f"max by (job, pod, name) (informer_lag_seconds{{{cache}}} > 300 or informer_synced{{{cache}}} == 0)",
+            f"max by (job, pod, name) (informer_lag_seconds{{{cache}}} > 600 or informer_synced{{{cache}}} == 0)",
             "5m",
             "{{ $labels.pod }} gets no updates of {{ $labels.name }}. Its log and its endpoint /readyz say why",
         ),
