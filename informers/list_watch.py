@@ -22,6 +22,9 @@ from informers.objects.object import Object
 Versions = dict[ObjectKey, tuple[str, str]]
 """The uid and the resourceVersion of each object."""
 
+SHORT_WATCH = 15.0
+"""The longest watch, in seconds, that needs no pings, because a hung server soon fails to end that watch on time."""
+
 WATCH_GRACE = 5.0
 """Seconds for which a watch may be silent after the server should have ended it. Afterwards, the watch times out."""
 
@@ -62,6 +65,8 @@ class WatchStream(Protocol):
     Implementations derive from this class and need to define only `__next__` and `close`.
     """
 
+    has_pings: bool = False
+    """Whether the stream tests its connection, so that a read fails soon after the server has stopped answering."""
     unreadable: int = 0
     """Number of events that were skipped because they could not be decoded."""
     last_unreadable: str = ""
@@ -162,6 +167,8 @@ class ListWatch(Protocol):
     Sources for the same server can share one `Outage` object. When one of their reflectors finds that the server is
     down or back, the other reflectors know it too. `watch_list_support` can be shared in the same way.
     """
+    may_have_pings: bool = False
+    """Whether a long watch may have pings, see `WatchStream.has_pings`. If not, a reflector asks for short watches."""
     compress: Compress | None = None
     """The function that informers call to compress the objects they receive. If None, the cache is not compressed."""
 

@@ -24,7 +24,7 @@ A page must fit into the agent's memory, even if each pod is as large as the API
 _WATCH_TIMEOUT = 120.0
 """The longest duration of a watch, in seconds.
 
-The agent runs on every node. With the default of 15 seconds, 5,000 nodes would send 400 requests per second.
+The agent runs on every node. Without HTTP/2, the default would make 5,000 nodes send 400 requests per second.
 """
 
 

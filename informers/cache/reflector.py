@@ -88,7 +88,7 @@ class Reflector:
         self._resync = resync
         self._request_timeout = request_timeout
         self._clock: Clock = clock or MonotonicClock()
-        self._core = ReflectorCore(config, self._random, source.outage)
+        self._core = ReflectorCore(config, self._random, source.outage, may_have_pings=source.may_have_pings)
         self._may_stream = config.watch_list
         self.name = name or source.description or type(source).__name__
         self._on_change = on_change
@@ -316,10 +316,7 @@ class Reflector:
             elif failure is not before and not self._stopped:
                 self._notify()
                 if not self._stopped:  # the `on_change` callback may have stopped this reflector to replace it
-                    now = self._clock.now()
-                    self._counters.record_failure(
-                        now, failure, has_cache=self.listed, is_stale=self._core.is_stale(now)
-                    )
+                    self._counters.record_failure(self._clock.now(), failure, has_cache=self.listed)
 
     def _step(self) -> None:
         if not self._watch_list_support.work:
@@ -476,7 +473,7 @@ class Reflector:
         return stream
 
     def _open_timeout(self) -> float:
-        return min(self._request_timeout, self._core.open_timeout(self._clock.now()))
+        return min(self._request_timeout, self._core.open_timeout())
 
     def _watch(self, step: RequestWatch) -> None:
         stream = self._open(step)
@@ -560,7 +557,7 @@ class Reflector:
 
     def _hold(self, stream: WatchStream) -> None:
         with self._condition:
-            self._core.on_open(self._clock.now())
+            self._core.on_open(self._clock.now(), has_pings=stream.has_pings)
             self._stream = stream
             self._overdue = False
             self._pending_bytes = 0
@@ -583,9 +580,9 @@ class Reflector:
         now = self._clock.now()
         ends = kind == "BOOKMARK" and obj.annotations.get(_INITIAL_EVENTS_END) == "true"
         verdict = self._core.on_event(now, kind, obj.resource_version, initial_events_end=ends)
-        # The end of a streamed list shortens the time that the watch is allowed to stay silent. Wake up the thread that
-        # closes silent watches, so that the thread uses the new time limit.
-        if verdict is Reaction.SNAPSHOT:
+        # A bookmark can shorten the time that the watch is allowed to stay silent. Wake up the thread that closes
+        # silent watches, so that the thread uses the new time limit.
+        if kind == "BOOKMARK":
             with self._condition:
                 self._condition.notify_all()
         self._counters.counts["events"] += 1

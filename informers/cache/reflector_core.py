@@ -10,9 +10,10 @@ reflector. `docs/internals/informers.md` describes the main rules. The caller su
 A *consistent list* is requested without a resourceVersion, and returns the latest state. A *streamed list* is an
 initial list that the server sends as the first events of a watch (WatchList).
 
-HTTP/1.1 has no pings, so the watch of a hung server looks like the watch of a kind that does not change. To tell them
-apart, the reflector asks the server to end each watch after a few seconds. A watch that the server ends on time is
-*renewed*. A watch that ends in any other way is *resumed*, which takes one more request (see `may_resume`).
+The watch of a hung server looks like the watch of a kind that does not change. HTTP/2 pings tell them apart, so a watch
+with pings is *long*, as in client-go. Without pings, a watch is *short*: the server has to end it after a few seconds.
+A watch that the server ends on time is *renewed*. A watch that ends in any other way is *resumed*, which takes one more
+request (see `may_resume`).
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from enum import Enum
 from informers.cache.backoff import Backoff, BackoffConfig
 from informers.cache.failure import Failure, FailureKind, classify
 from informers.errors import RequestTimeout
-from informers.list_watch import WATCH_GRACE, Outage
+from informers.list_watch import SHORT_WATCH, WATCH_GRACE, Outage
 from informers.objects.resource_version import is_older
 from informers.redaction import describe_exception
 from informers.support.arguments import checked
@@ -46,12 +47,11 @@ class ReflectorConfig:
     `backoff` sets the waits between retries. While the server refuses connections, the reflector does not back off, but
     retries about once a second.
 
-    `watch_timeout` is the longest duration of one watch, in seconds. The server ends each watch after between two
-    thirds of this time and the full time, and the reflector opens the next watch at once. If the server hangs, the
-    reflector gives up the watch within `watch_timeout` plus 5 seconds. The other reflectors of the same client then
-    resume their watches too, and report an error if that fails, at the earliest 5 seconds later. Keep the value below
-    the idle timeout of your load balancer. With the default value, each watched kind and namespace costs five requests
-    per minute.
+    By default, a watch lasts 5 to 10 minutes, and HTTP/2 pings notice a hung server within 20 seconds. If the server or
+    a proxy does not offer HTTP/2, a watch lasts 10 to 15 seconds instead. With `watch_timeout`, the server ends each
+    watch after between two thirds of that many seconds and the full time, and a stalled watch is noticed at most 5
+    seconds later. Set `watch_timeout` to 15 behind a proxy that terminates TLS, because such a proxy answers the pings
+    itself.
 
     :raises ValueError: `page_size` is negative, or `watch_timeout` is not between 5 and 3600
     """
@@ -60,7 +60,7 @@ class ReflectorConfig:
     prefer_stale: bool = False
     watch_list: bool = False
     backoff: BackoffConfig = field(default_factory=BackoffConfig)
-    watch_timeout: float = 15.0
+    watch_timeout: float | None = None
 
     # Times in seconds, which only our own tests change.
     # The reflector closes a watch that delivers no event for this long after its requested timeout. An HTTP watch fails
@@ -79,10 +79,12 @@ class ReflectorConfig:
         if self.page_size < 0:
             raise ValueError(f"page_size: expected a number of objects, or 0 to disable paging, got {self.page_size}")
         # The server sends a bookmark two seconds before it ends a watch, so a much shorter watch would get none.
-        if not 5 <= self.watch_timeout <= 3600:
+        if self.watch_timeout is not None and not 5 <= self.watch_timeout <= 3600:
             raise ValueError(f"watch_timeout: expected between 5 and 3600 seconds, got {self.watch_timeout}")
 
 
+_LONG_WATCH = (300.0, 600.0)  # the shortest and the longest duration of a watch with pings, in seconds
+_BOOKMARK_SILENCE = 180.0  # seconds; an API server that sends bookmarks sends one every minute
 _CONSISTENT = ""
 _ANY = "0"
 _SYNTHETIC_FROM = (_CONSISTENT, _ANY)
@@ -143,9 +145,18 @@ class ReflectorCore:
 
     `version` is the resourceVersion of the last response that was applied, exactly as the server sent it. It is ""
     before the first response. `opened_at` is when the current watch was opened. Other threads may read both attributes.
+
+    :param may_have_pings: see `ListWatch.may_have_pings`
     """
 
-    def __init__(self, config: ReflectorConfig, random: Callable[[], float], outage: Outage | None = None) -> None:
+    def __init__(
+        self,
+        config: ReflectorConfig,
+        random: Callable[[], float],
+        outage: Outage | None = None,
+        *,
+        may_have_pings: bool = False,
+    ) -> None:
         self._config = config
         self._outage = outage or Outage()
         self._random = random
@@ -176,7 +187,12 @@ class ReflectorCore:
         self._needs_check = True  # whether `may_resume` must be called before the next watch
         self._ended_on_time = False  # whether the server ended the most recent watch at the requested time
         self._silent_watches = 0  # how many watches have timed out since the last sign of life
+        self._may_have_pings = self._expects_pings = may_have_pings
+        # True if the most recent watch ended early without delivering anything. The next watch is then short, because
+        # its end brings a bookmark. Otherwise a proxy that cuts quiet watches could make our resourceVersion expire.
+        self._needs_bookmark = False
         # The open stream
+        self._has_bookmarks = False
         self._collecting = False
         # True while the watch is sending synthetic ADDED events. If a watch starts from version "" or "0", the server
         # first sends such an event for each existing object. These events are not sorted by resourceVersion, so their
@@ -195,10 +211,6 @@ class ReflectorCore:
     def current_at(self) -> float | None:
         """When the server last confirmed that the reflector's objects are up to date; None before the first list."""
         return self._last_activity if self.phase is Phase.WATCHING else self._current_at
-
-    def is_stale(self, now: float) -> bool:
-        """Return whether the cache was last known to be up to date at least `watch_timeout` seconds ago."""
-        return self.current_at is not None and now - self.current_at >= self._config.watch_timeout
 
     # ---- requests
 
@@ -235,23 +247,29 @@ class ReflectorCore:
         return self._requested
 
     def _watch_step(self, version: str, *, initial: bool) -> RequestWatch:
-        if initial:  # the server must not end this watch before the list is complete; see `deadline` for the limits
-            return RequestWatch(version, math.ceil(2 * self._config._initial_total), True, "NotOlderThan")
         # The jitter keeps the reflectors that have started together from renewing their watches together.
-        return RequestWatch(version, int(self._config.watch_timeout * (2 + self._random()) / 3), False, None)
+        jitter = self._random()
+        if initial:  # the server must not end this watch before the list is complete; see `deadline` for the limits
+            return RequestWatch(version, math.ceil(self._config._initial_total * (2 - jitter)), True, "NotOlderThan")
+        shortest, longest = self._watch_seconds()
+        return RequestWatch(version, int(shortest + jitter * (longest - shortest)), False, None)
 
-    def open_timeout(self, now: float) -> float:
+    def _watch_seconds(self) -> tuple[float, float]:
+        """Return the shortest and the longest duration that a watch should have now."""
+        if self._config.watch_timeout is None and self._expects_pings and not self._needs_bookmark:
+            return _LONG_WATCH
+        longest = self._config.watch_timeout or SHORT_WATCH
+        return longest * 2 / 3, longest
+
+    def open_timeout(self) -> float:
         """Return the seconds that the next watch request may take. The request for `may_resume` has the same limit.
 
-        The server may be silent for `watch_timeout` plus a grace period, whether a watch is open or is being opened.
-        After that time, the reflector must report a failure. The following attempts are short, because a proxy might
-        send each of them to a hung server. Every fifth attempt has no limit, because the server might merely be slow.
+        A proxy might send the request to a hung server, so the first attempt ends soon. The limit grows with each
+        failure, because the server might merely be slow.
         """
         if self.phase is not Phase.WATCHING:
             return math.inf
-        if self.failure is not None:
-            return math.inf if self._backoff.failures % 5 == 4 else 2 * WATCH_GRACE
-        return max(self._last_activity + self._config.watch_timeout + WATCH_GRACE - now, WATCH_GRACE)
+        return (SHORT_WATCH + WATCH_GRACE) * (1 + self._backoff.failures)
 
     def _snapshot_version(self) -> str:
         if not self._config.prefer_stale or self._unavailable:
@@ -337,12 +355,15 @@ class ReflectorCore:
     def _listed_recently(self, now: float) -> bool:
         return self._snapshot_at is not None and now - self._snapshot_at < self._config.backoff.cap
 
-    def on_open(self, now: float) -> None:
-        """Report that the server accepted the watch."""
+    def on_open(self, now: float, *, has_pings: bool = False) -> None:
+        """Report that the server accepted the watch. For `has_pings`, see `WatchStream.has_pings`."""
         self._outage.over()
         requested = self._requested
         assert isinstance(requested, RequestWatch)
         self._collecting = requested.send_initial_events
+        self._has_bookmarks = self._needs_bookmark = False
+        if requested.timeout_seconds > SHORT_WATCH:  # a short watch does not try HTTP/2
+            self._expects_pings = has_pings
         self._needs_check = True
         # Opening a watch clears the last failure, with two exceptions. If the watch begins by streaming a list, the
         # failure lasts until that list is complete. If several watches have opened and then stayed silent, the failure
@@ -398,6 +419,7 @@ class ReflectorCore:
             self.failure = None
 
     def _bookmark(self, now: float, version: str, initial_events_end: bool) -> Reaction:
+        self._has_bookmarks = True
         if not self._collecting:
             self._synthetic = False
             self.version = version or self.version
@@ -427,23 +449,34 @@ class ReflectorCore:
             return None
         if self._collecting:
             return min(self._last_initial + config._initial_silence, opened + config._initial_total)
-        if requested.send_initial_events:
-            # The list is complete, but the server will keep this watch open for minutes. Replace it by a short watch as
-            # soon as it is quiet, and leave half of `watch_timeout` for opening that watch.
-            return self._last_activity + config.watch_timeout / 2
-        return max(opened + requested.timeout_seconds, self._last_activity) + config._watch_grace
+        deadlines = [max(opened + requested.timeout_seconds, self._last_activity) + config._watch_grace]
+        if self._has_bookmarks:  # a proxy may answer the pings although the watch behind the proxy has stalled
+            deadlines.append(self._last_activity + _BOOKMARK_SILENCE)
+        if requested.timeout_seconds > (longest := self._watch_seconds()[1]):
+            # The watch has streamed a list, or has turned out to lack pings. Replace it as soon as it is quiet.
+            deadlines.append(self._last_activity + longest / 2)
+        return min(deadlines)
 
     def on_silence(self, now: float) -> None:
-        """Report that the watch has timed out, or that no event arrived by the time that `deadline` returned."""
+        """Report that no event arrived by the time that `deadline` returned.
+
+        If the watch was not due to end yet, it is resumed without a failure, because no server promises bookmarks.
+        """
+        opened, requested = self.opened_at, self._requested
+        assert isinstance(requested, RequestWatch)
+        if self._collecting or opened is None or now >= opened + requested.timeout_seconds:
+            self._on_timeout(now)
+        self.opened_at = None
+
+    def _on_timeout(self, now: float) -> None:
         self.opened_at = None
         if self._collecting:
             # The server accepted the request to stream a list, but did not send the bookmark that ends the list.
             self.watch_list = False
             self._list_instead(Failure(FailureKind.SILENT, "the streamed list did not complete in time"))
             return
-        if isinstance(self._requested, RequestWatch) and self._requested.send_initial_events:
-            return  # the server has missed no deadline; see `deadline`
         self._silent_watches += 1
+        self._needs_bookmark = not self._received
         quiet = now - self._last_activity
         self.failure = Failure(FailureKind.SILENT, f"nothing received on the watch for {quiet:.0f} s")
 
@@ -453,7 +486,7 @@ class ReflectorCore:
         requested = self._requested
         assert isinstance(requested, RequestWatch)
         # The server starts counting a little earlier than the reflector, so allow for a difference.
-        if self._collecting or self._watch_duration(now) < 0.9 * requested.timeout_seconds:
+        if self._collecting or self._watch_duration(now) < requested.timeout_seconds - 1.5:
             self._end_watch(now, None)
             return
         self.opened_at = self.failure = None
@@ -468,6 +501,8 @@ class ReflectorCore:
     def _end_watch(self, now: float, failure: Failure | None) -> None:
         lasted = self._watch_duration(now)
         self.opened_at = None
+        self._needs_bookmark = not self._received
+        self._expects_pings = self._may_have_pings  # the next connection may lead to another server or proxy
         short = lasted < self._config._short_watch
         was_renewed, self._ended_on_time = self._ended_on_time, False
         if self._collecting:
@@ -544,7 +579,7 @@ class ReflectorCore:
         self._needs_check = True
         established = self.opened_at is not None
         if established and isinstance(error, RequestTimeout):
-            self.on_silence(now)
+            self._on_timeout(now)
             return
         requested = self._requested
         if failure.kind is not FailureKind.REFUSED and not established:

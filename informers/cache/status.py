@@ -20,8 +20,9 @@ class ReflectorStatus:
     or "stopped". `connected_age` is the time since the current watch was opened, or None if no watch is open.
 
     `lag` is the time since the server last confirmed that the reflector's objects are up to date. A list, an event, a
-    bookmark, and the start or normal end of a watch all count as confirmation. With a healthy API server, the lag stays
-    below `ReflectorConfig.watch_timeout`. The lag keeps growing while the server is silent or unreachable.
+    bookmark, and the start or normal end of a watch all count as confirmation. The answer to a ping does not. With a
+    healthy API server, the lag stays below the duration of a watch, which is at most 10 minutes by default. The lag
+    keeps growing while the server is silent or unreachable.
 
     `failing_age` is how long requests have been failing, or None if the last request succeeded. `failure` is the type
     of the current failure, such as "refused", "connection", "forbidden" or "not found" (the kind is not served). It is
@@ -97,6 +98,7 @@ class InformerMetricsProvider(Protocol):
 
 
 _REPEAT_LOG = 60.0
+_WARN_AFTER = 5.0  # seconds of failures after which even an ordinary failure, such as a lost connection, is a warning
 
 
 class ReflectorCounters:
@@ -138,17 +140,16 @@ class ReflectorCounters:
         self.counts["sink_errors"] += 1
         self._log.error("%s: the sink raised an exception for %s", self._name, what, exc_info=error)
 
-    def record_failure(self, now: float, failure: Failure, *, has_cache: bool, is_stale: bool) -> None:
+    def record_failure(self, now: float, failure: Failure, *, has_cache: bool) -> None:
         """Record and log a failed request. The same message is logged at most once per minute.
 
         :param has_cache: whether a list has succeeded earlier
-        :param is_stale: whether the last sign of life is so old that even an ordinary failure deserves a warning
         """
         self.counts["failures"] += 1
         self.last_error = message = failure.message
         if self.failing_since is None:
             self.failing_since = now
-        level = logging.WARNING if is_stale else failure.log_level
+        level = logging.WARNING if now - self.failing_since >= _WARN_AFTER else failure.log_level
         if has_cache and level == logging.WARNING:
             message += "; the cache may be stale"
             self._has_warned = True

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 from contextlib import AbstractContextManager
+from dataclasses import replace
 from typing import Any
 
 from informers.errors import (
@@ -15,7 +16,7 @@ from informers.errors import (
     RequestError,
     ServiceUnavailableError,
 )
-from informers.list_watch import Outage, WatchListSupport, WatchStream
+from informers.list_watch import SHORT_WATCH, Outage, WatchListSupport, WatchStream
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.discovery import Discovery
 from informers.rest.request import Command, CommandResult, Request, ResourceInfo
@@ -81,7 +82,8 @@ class HttpBackend:
         self, request: Request, decoder: ObjectDecoder, *, timeout: float | None, seconds: float | None
     ) -> WatchStream:
         """See `Backend.watch`."""
-        call, deadline = _call(request), Deadline(timeout)
+        call = replace(_call(request), needs_pings=seconds is None or seconds > SHORT_WATCH)
+        deadline = Deadline(timeout)
         try:
             stream = self._transport.open(call, timeout)
         except ApiError as error:

@@ -166,7 +166,6 @@ class Backend(Protocol):
 
     outage: Outage
     """Coordinates the reconnection attempts of all informers that read from this server."""
-    """Replaces the connections of the client and of its informers after a timeout."""
 
     @property
     def server(self) -> str:

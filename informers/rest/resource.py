@@ -281,7 +281,8 @@ class Resource(Generic[ModelT]):
         :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
         :param resource_version: watch for changes after this version; None begins with the current objects
         :param timeout_seconds: ask the server to end the stream after this time. If the stream then stays open and is
-            silent for 5 s, reading it raises `RequestTimeout`
+            silent for 5 s, reading it raises `RequestTimeout`. A stream that may last longer than 15 s uses HTTP/2 if
+            the server offers it, and then also raises that error within 20 s after the server has stopped answering
         :param allow_bookmarks: let the server send BOOKMARK events, which carry only a version
         :param send_initial_events: begin with events for the current objects, followed by a BOOKMARK event (KEP-3157)
         :param resource_version_match: applies only with `send_initial_events`, and then defaults to "NotOlderThan"
@@ -364,6 +365,7 @@ class Resource(Generic[ModelT]):
             watch_list_support=self._backend.watch_list_support(self.description),
             compress=self._compression.for_kind((self._name, metadata_only)) if self._compression else None,
             outage=self._backend.outage,
+            may_have_pings=self._backend.server.startswith("https:"),
             cancel_scope=self._backend.cancel_scope,
             drop_idle_connections=self._backend.drop_idle_connections,
         )

@@ -46,6 +46,7 @@ class ResourceListWatch(ListWatch):
         description: str,
         watch_list_support: WatchListSupport,
         outage: Outage,
+        may_have_pings: bool,
         compress: Compress | None,
         cancel_scope: Callable[[Cancellation], AbstractContextManager[None]],
         drop_idle_connections: Callable[[], None],
@@ -53,6 +54,7 @@ class ResourceListWatch(ListWatch):
         self.description = description
         self.watch_list_support = watch_list_support
         self.outage = outage
+        self.may_have_pings = may_have_pings
         self.compress = compress
         self._known_info = known_info
         self._read = read

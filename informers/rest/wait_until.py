@@ -9,14 +9,13 @@ from collections.abc import Callable
 
 from informers.errors import ApiError, ExpiredError, GoneError, RequestError, Timeout
 from informers.key import ObjectKey
-from informers.list_watch import ObjectList, WatchStream
+from informers.list_watch import SHORT_WATCH, ObjectList, WatchStream
 from informers.objects.object import Object
 from workqueue.clock import Deadline
 from workqueue.rate_limiters import exponential_delay
 
 _FIRST_PAUSE = 0.1
 _LONGEST_PAUSE = 5.0
-_WATCH_SECONDS = 15.0  # a short watch shows soon whether the server hangs; see `ReflectorConfig.watch_timeout`
 _REQUEST_SECONDS = 20.0  # a request that hangs must leave time for another attempt
 
 
@@ -82,7 +81,7 @@ class ObjectWait:
     def _follow(self, version: str) -> bool:
         """Watch from a version. Return True once the predicate is true, and False if the watch ends before that."""
         timeout = self._request_timeout()
-        with self._open_watch(resource_version=version, timeout_seconds=_WATCH_SECONDS, timeout=timeout) as stream:
+        with self._open_watch(resource_version=version, timeout_seconds=SHORT_WATCH, timeout=timeout) as stream:
             left = self._deadline.left()
             timer = None if left is None else threading.Timer(left, stream.close)
             try:

@@ -77,6 +77,7 @@ class HttpWatchStream(WatchStream):
     - ApiError for an ERROR event.
     - TransportError if the connection is lost, or if the watch is overdue. The server is expected to end the watch
       after the constructor's parameter `seconds`. After that time, a watch that is silent for 5 seconds is overdue.
+      With HTTP/2, the connection also counts as lost if a ping gets no answer.
     - MalformedResponseError if the response violates HTTP. Events that arrived together with the invalid part are lost.
 
     An invalid event is logged and skipped. The attribute `unreadable` counts the skipped events, and `last_unreadable`
@@ -103,6 +104,7 @@ class HttpWatchStream(WatchStream):
         self.unreadable = 0
         self.last_unreadable = ""
         self.unreadable_keys: set[ObjectKey] = set()
+        self.has_pings = response.connection.is_http2
         self._response = response
         self._decoder = decoder
         self._address = address

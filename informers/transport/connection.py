@@ -33,6 +33,7 @@ class Connection:
     def __init__(self, sock: socket.socket, target: Target | None = None) -> None:
         sock.setblocking(False)
         self.socket, self.target = sock, target
+        self.is_http2 = False
         self.idle_since = 0.0
         """The `time.monotonic` time at which the connection was last returned to its pool."""
         self._sessions: list[TlsSession] = []  # with an HTTPS proxy, the proxy's TLS session precedes the server's

@@ -24,7 +24,7 @@ from urllib.parse import urlsplit
 from informers.transport import socks
 from informers.transport.connection import Connection
 from informers.transport.exchange import Exchange, Target
-from informers.transport.http11 import encode_request
+from informers.transport.http11 import ResponseParser, encode_request
 from informers.transport.proxy import Proxy
 from informers.transport.response import Response
 from informers.transport.tls import Certificates
@@ -109,19 +109,26 @@ class Dialer:
         self._first_hop = self.address if server.proxy is None else Address.of(server.proxy.url)
         self.is_forwarded = self._proxy is not None and self.address.scheme == "http" and not self._uses_socks
         """Whether the proxy forwards each request instead of tunnelling, as HTTP proxies do for http:// servers."""
-        self._contexts: list[ssl.SSLContext] = []
-        if self.address.scheme == "https":
-            self._contexts.append(server.certificates.context(verify=server.verify))
-            self._contexts += server.certificates.fallback_contexts() if server.verify else []
-            for context in self._contexts:
-                context.check_hostname = server.verify and server.assert_hostname is None
-            if not server.verify:
-                _log.warning("%s: the certificate is not verified, so the connection is not secure", server.url)
+        self._contexts, self._http2_contexts = self._new_contexts("http/1.1"), self._new_contexts("h2", "http/1.1")
+        if self._contexts and not server.verify:
+            _log.warning("%s: the certificate is not verified, so the connection is not secure", server.url)
         self._failed: tuple[Target, ...] = ()  # the addresses that have failed; the most recent failure comes last
         self._proxy_context = None
         if server.proxy is not None and self._first_hop.scheme == "https":
             # As in Go, the certificate settings for the server are also used for the connection to an HTTPS proxy.
             self._proxy_context = server.proxy.tls_context or server.certificates.context(verify=server.verify)
+
+    def _new_contexts(self, *protocols: str) -> list[ssl.SSLContext]:
+        """Return the TLS contexts to try, which offer these protocols to the server. Without TLS, there are none."""
+        if self.address.scheme != "https":
+            return []
+        server = self._server
+        contexts = [server.certificates.context(verify=server.verify)]
+        contexts += server.certificates.fallback_contexts() if server.verify else []
+        for context in contexts:
+            context.check_hostname = server.verify and server.assert_hostname is None
+            context.set_alpn_protocols(protocols)
+        return contexts
 
     @property
     def _uses_socks(self) -> bool:
@@ -184,7 +191,7 @@ class Dialer:
         `Certificates.fallback_contexts`. Each of these contexts trusts a single certificate authority.
         """
         errors: list[ssl.SSLCertVerificationError] = []
-        contexts: Sequence[ssl.SSLContext | None] = self._contexts
+        contexts: Sequence[ssl.SSLContext | None] = self._http2_contexts if exchange.offers_http2 else self._contexts
         for context in contexts or [None]:
             try:
                 return self._connect(exchange, target, context)
@@ -206,6 +213,7 @@ class Dialer:
                 session = connection.start_tls(
                     exchange, context, _tls_name(self._server.tls_server_name or self.address.host)
                 )
+                connection.is_http2 = session.protocol == "h2"
                 if self._server.verify and self._server.assert_hostname:
                     session.check_name(_tls_name(self._server.assert_hostname))
         except BaseException:
@@ -251,7 +259,7 @@ class Dialer:
         elif not self.is_forwarded:
             target = self.address.host_and_port
             connection.send(encode_request("CONNECT", target, {"Host": target, **proxy.headers}.items(), None))
-            response = Response(exchange, connection, "CONNECT", Connection.close)
+            response = Response(exchange, connection, ResponseParser("CONNECT"), Connection.close)
             if not 200 <= response.status < 300:
                 raise OSError(f"the proxy has rejected the tunnel: {response.status} {response.reason}")
 

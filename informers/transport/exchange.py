@@ -27,11 +27,12 @@ class Target(NamedTuple):
 class Exchange:
     """The state of one request and its response.
 
-    `deadline` is a `time.monotonic` time, or None for no deadline. It may be changed while the request runs.
+    `deadline` is a `time.monotonic` time, or None for no deadline. It may be changed while the request runs. With
+    `offers_http2`, a request over TLS opens a new connection, on which the server may choose HTTP/2.
     """
 
-    def __init__(self, deadline: float | None) -> None:
-        self.deadline = deadline
+    def __init__(self, deadline: float | None, *, offers_http2: bool = False) -> None:
+        self.deadline, self.offers_http2 = deadline, offers_http2
         self.pace: float | None = None
         """The minimum download rate in bytes per second, if any.
 

@@ -48,8 +48,12 @@ def encode_request(method: str, target: str, headers: Collection[tuple[str, str]
         raise ValueError("headers: a value contains a line break or a null character")
     if body is not None or method in ("POST", "PUT", "PATCH"):
         lines.append(f"Content-Length: {len(body or b'')}")
-    target = _UNSAFE_IN_TARGET.sub(lambda match: quote(match[0], errors="surrogatepass"), target)
-    return "\r\n".join([f"{method} {target} HTTP/1.1", *lines, "\r\n"]).encode("latin-1") + (body or b"")
+    return "\r\n".join([f"{method} {quote_target(target)} HTTP/1.1", *lines, "\r\n"]).encode("latin-1") + (body or b"")
+
+
+def quote_target(target: str) -> str:
+    """Percent-encode the characters of a path and its query that a URL cannot contain."""
+    return _UNSAFE_IN_TARGET.sub(lambda match: quote(match[0], errors="surrogatepass"), target)
 
 
 class ResponseParser:

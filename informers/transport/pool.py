@@ -11,8 +11,9 @@ from contextlib import suppress
 from informers.transport.connection import Connection
 from informers.transport.dialer import Dialer, Server
 from informers.transport.exchange import Exchange
-from informers.transport.http11 import encode_request
-from informers.transport.response import Response
+from informers.transport.http2 import Http2Stream
+from informers.transport.http11 import ResponseParser, encode_request
+from informers.transport.response import Http2Response, Response
 from informers.transport.urgency import is_urgent
 from workqueue.fork import after_fork
 
@@ -62,13 +63,16 @@ class Pool:
         """
         given = dict(headers)
         defaults = [header for header in self._headers.items() if header[0] not in given]
-        request = encode_request(method, self._prefix + target, [*defaults, *headers], body)
+        target, headers = self._prefix + target, [*defaults, *headers]
+        request = encode_request(method, target, headers, body)  # also validates the headers for HTTP/2
         exchange.remaining()
         idle = self._idle_for_urgent if is_urgent() else self._idle
         # The watch of a Lease is both urgent and a stream. A stream occupies its connection for a long time, so such a
         # request must not take the idle connection that the next Lease renewal needs. (The renewal would have to
         # reconnect, which costs two extra round trips.) An urgent stream therefore has a connection of its own.
         is_pooled = not (is_stream and is_urgent())
+        if exchange.offers_http2 and self._dialer.address.scheme == "https":
+            may_reuse = False  # the idle connections speak HTTP/1.1
         connection = idle.take(math.inf if is_urgent() else _MAX_IDLE_SECONDS) if is_pooled and may_reuse else None
         exchange.is_reused = connection is not None
         connection = connection or self._dialer.connect(exchange)
@@ -77,8 +81,10 @@ class Pool:
             exchange.connected, exchange.target = True, connection.target
             exchange.remaining()
             exchange.sent = True
+            if connection.is_http2:
+                return Http2Response(exchange, connection, Http2Stream(target, headers))
             connection.send(request)
-            return Response(exchange, connection, method, idle.put if is_pooled else Connection.close)
+            return Response(exchange, connection, ResponseParser(method), idle.put if is_pooled else Connection.close)
         except BaseException:
             exchange.detach()
             connection.close()

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import io
+import math
 from collections.abc import Callable, Iterator
 
 from informers.transport.connection import READ_BYTES, Connection
 from informers.transport.exchange import Exchange
+from informers.transport.http2 import Http2Stream
 from informers.transport.http11 import ResponseParser
+
+_PING_SECONDS = 10.0  # the silence before a ping, and the time for its answer. client-go waits 30 s and 15 s
 
 
 class Response:
@@ -16,20 +20,23 @@ class Response:
     Reading raises the errors of `Connection.receive` and `ResponseParser.feed`.
 
     :param exchange: the state of the request, including its deadline
-    :param method: the HTTP method of the request. The request must already have been passed to `connection.send`
+    :param parser: a new parser. The request must already have been passed to `connection.send`
     :param reuse: called by `release` with the connection, if the connection can carry another request
     """
 
     def __init__(
-        self, exchange: Exchange, connection: Connection, method: str, reuse: Callable[[Connection], None]
+        self,
+        exchange: Exchange,
+        connection: Connection,
+        parser: ResponseParser | Http2Stream,
+        reuse: Callable[[Connection], None],
     ) -> None:
-        parser = self._parser = ResponseParser(method)
+        self.exchange, self.connection, self._parser = exchange, connection, parser
         self._pieces: list[bytes] = []
         while not parser.status:
-            data = connection.receive(exchange)
+            data = self._receive(READ_BYTES)
             exchange.has_first_byte |= bool(data)
             self._pieces = parser.feed(data)
-        self.exchange, self.connection = exchange, connection
         self.status, self.reason, self.warnings = parser.status, parser.reason, parser.warnings
         self.header = parser.header
         """See `ResponseParser.header`."""
@@ -43,7 +50,7 @@ class Response:
         while not (count := sum(map(len, pieces))):
             if self._parser.is_complete:
                 return []
-            pieces = self._parser.feed(self.connection.receive(self.exchange, size))
+            pieces = self._parser.feed(self._receive(size))
         self.received_bytes += count
         return pieces
 
@@ -77,3 +84,33 @@ class Response:
         """Close the connection without returning it to its pool. Call this instead of `release`. Idempotent."""
         self.exchange.detach()
         self.connection.close()
+
+    def _receive(self, size: int) -> bytes:
+        return self.connection.receive(self.exchange, size)
+
+
+class Http2Response(Response):
+    """Sends the request of `stream`, and reads its response. A read also times out if a ping gets no answer.
+
+    Pings are sent only while the caller waits for data, so a caller that reads slowly causes no timeout. The answer to
+    a ping does not extend the deadline of `exchange`.
+    """
+
+    def __init__(self, exchange: Exchange, connection: Connection, stream: Http2Stream) -> None:
+        self._stream = stream
+        super().__init__(exchange, connection, stream, Connection.close)
+
+    def _receive(self, size: int) -> bytes:
+        if self._stream.error is not None:
+            raise self._stream.error
+        try:
+            return self._send_and_receive(size)
+        except TimeoutError:
+            self._stream.ping()
+        return self._send_and_receive(size)
+
+    def _send_and_receive(self, size: int) -> bytes:
+        if data := self._stream.data_to_send():
+            self.connection.send(data)
+        with self.exchange.limited_to(min(self.exchange.remaining() or math.inf, _PING_SECONDS)):
+            return super()._receive(size)

@@ -46,6 +46,11 @@ class TlsSession:
             return False
         return True
 
+    @property
+    def protocol(self) -> str | None:
+        """The application protocol that the server has chosen in the handshake (ALPN), if any."""
+        return self._tls.selected_alpn_protocol()
+
     def check_name(self, name: str) -> None:
         """Raise ssl.SSLError unless the server's verified certificate has this name. Call it after the handshake."""
         try:

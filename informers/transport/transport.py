@@ -89,6 +89,8 @@ class Call:
 
     Such a request counts as a write although its method is GET, and its query may contain secrets.
     """
+    needs_pings: bool = False
+    """Whether this GET request may be silent for minutes. If so, it uses HTTP/2 where the server offers HTTP/2."""
 
     @property
     def is_write(self) -> bool:
@@ -253,7 +255,7 @@ class Transport:
             self._throttle(call, deadline)
             endpoint = self._credentials.current(_left(deadline))
             attempt += 1
-            exchange = Exchange(deadline)
+            exchange = Exchange(deadline, offers_http2=call.needs_pings)
             try:
                 return self._attempt(endpoint, call, exchange, attempt, stream=stream, may_reuse=may_reuse)
             except ConnectionReset:

@@ -66,10 +66,10 @@ _OPTIONS = (
     click.option(
         "--watch-timeout",
         type=float,
-        default=15.0,
+        show_default="600 with HTTP/2, otherwise 15",
         metavar="SECONDS",
         help="Longest duration of a watch, from 5 to 3600. "
-        "A longer watch needs fewer requests, but notices a hung API server later.",
+        "Behind a proxy that terminates TLS, a short watch notices a hung API server sooner.",
     ),
     click.option(
         "--leader-elect/--no-leader-elect",
@@ -152,7 +152,7 @@ class ManagerOptions:
     namespaces: tuple[str, ...]
     qps: float | None
     burst: int | None
-    watch_timeout: float
+    watch_timeout: float | None
     leader_elect: bool
     lease_name: str | None
     lease_namespace: str | None

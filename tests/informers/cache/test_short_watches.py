@@ -1,4 +1,4 @@
-"""No watch is silent for long: the server ends each watch after seconds, and a watch that does not end is replaced."""
+"""Without pings, the server ends each watch after seconds, and a watch that does not end is replaced."""
 
 import math
 
@@ -111,6 +111,15 @@ def test_the_long_watch_of_a_streamed_list_is_replaced_by_a_short_watch_without_
     assert core.deadline() == 107.5
     core.on_silence(107.5)
     assert (core.next(107.5), core.failure) == (RequestWatch("20", 10, False, None), None)
+
+
+def test_the_time_for_opening_a_watch_grows_with_each_failure():
+    core, now, timeouts = listed(), 0.0, []
+    for _ in range(3):
+        _, now = next_request(core, now)
+        timeouts.append(core.open_timeout())
+        core.on_error(now, RequestTimeout("timed out"))
+    assert timeouts == [20, 40, 60]
 
 
 def test_a_gateway_timeout_does_not_cause_a_list():

@@ -44,7 +44,7 @@ def test_a_silent_watch_is_a_warning_and_the_recovery_needs_no_event(watched):
     assert logged() == [("WARNING", warning), RECOVERED]
 
 
-def test_a_lost_connection_becomes_a_warning_when_it_lasts_longer_than_a_watch(watched, clock):
+def test_a_lost_connection_becomes_a_warning_when_it_lasts_for_seconds(watched, clock):
     source, logged = watched
     source.fail_next("watch", ConnectionReset("cut"), times=1000)
     source.drop_watches(ConnectionReset("cut"))
