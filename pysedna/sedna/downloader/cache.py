@@ -144,14 +144,16 @@ class Cache:
                 held.close()
                 self._end_leases(is_replaced)
 
-    def make_room(self, needed: int) -> None:
+    def make_room(self, needed: int, *, spares_revisions: bool) -> None:
         """Free `needed` bytes by deleting downloads that no running process is using, in the order of their expiry.
 
         If deleting all these downloads would free fewer than `needed` bytes, nothing is deleted.
+
+        :param spares_revisions: keep the downloads that have a revision, to which a worker may have to go back.
         """
         with _locked(self.lock_file):
             leases = sorted(self._leases.iterdir(), key=lambda lease: (_expiry(lease), lease.suffix == _KEPT))
-            idle = [lease for lease in leases if not _is_held(lease)]
+            idle = [lease for lease in leases if not (_is_held(lease) or (spares_revisions and _has_revision(lease)))]
             for count in range(len(idle) + 1):
                 in_use = self._sizes([lease for lease in leases if lease not in idle[:count]])
                 if sum(self._footprint(blob) for blob in self._blobs.iterdir() if blob.name not in in_use) >= needed:

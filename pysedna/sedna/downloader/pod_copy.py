@@ -41,6 +41,7 @@ class PodCopy:
         self._request, self.directory, self.state = request, directory, state
         self._record, self._staged = state / "record.json", state / "staged"
         state.mkdir(parents=True, exist_ok=True)
+        shutil.rmtree(self._staged, ignore_errors=True)  # a killed attempt must not make the disk look full
         self._disk = Disk(state)
 
     def intact_commit(self) -> str | None:
@@ -59,8 +60,7 @@ class PodCopy:
         """Replace the copy with the verified files of a listing. `fetch` downloads what the cache lacks."""
         for path in self.paths():
             path.unlink(missing_ok=True)
-        shutil.rmtree(self._staged, ignore_errors=True)
-        self._staged.mkdir()
+        self._staged.mkdir(exist_ok=True)
         with cache.lease(listing):
             try:
                 record = _Record(self._request, listing.commit, self._stage(listing, cache, fetch))
@@ -73,7 +73,8 @@ class PodCopy:
     def _stage(self, listing: Listing, cache: Cache, fetch: Callable[[Blob], None]) -> tuple[File, ...]:
         """Link, copy or unpack the files of a listing into the directory for staged files, and return them."""
         can_link, make_room = self._can_link(cache.lock_file), partial(self._make_room, cache)
-        make_room(() if can_link else (file.size for file in listing.files))
+        plain = [file for file in listing.files if file.origin is None or file.origin.unpack_into is None]
+        make_room(() if can_link else (file.size for file in plain), is_total=len(plain) == len(listing.files))
         files: dict[str, File] = {}
         for listed, (blob, file) in zip(listing.files, _provide(listing.files, cache, fetch), strict=True):
             if listed.origin is not None and (folder := listed.origin.unpack_into) is not None:
@@ -96,8 +97,12 @@ class PodCopy:
                 Path(folder, name).replace(target / name)
             Path(folder).rmdir()  # a directory takes space too, and an archive may have thousands
 
-    def _make_room(self, cache: Cache, sizes: Iterable[int]) -> None:
-        """Make sure that the running downloads, and files of these sizes in the pod, fit. Raises DownloadError."""
+    def _make_room(self, cache: Cache, sizes: Iterable[int], *, is_total: bool = True) -> None:
+        """Make sure that the running downloads, and files of these sizes in the pod, fit. Raises DownloadError.
+
+        :param is_total: False if an archive will need more room. The download may then fail even after we have made
+            room, so no worker may lose its last good model for it.
+        """
         copied = 0
         for size in sizes:
             copied += self._disk.footprint(size)
@@ -109,7 +114,7 @@ class PodCopy:
             return [(disk, sum(size for other, size in writes if other.device == disk.device)) for disk, _ in writes]
 
         if (lacking := max(size - disk.room() for disk, size in needs())) > 0:
-            cache.make_room(lacking)
+            cache.make_room(lacking, spares_revisions=not is_total)
         for disk, size in needs():
             disk.check(size)
 

@@ -57,3 +57,22 @@ def test_a_worker_can_go_back_on_a_disk_whose_reserve_is_already_in_use(site: Si
     web.content = OTHER
     assert site.start("new", web.url, "--revision=B", "--keep=A") == Failure.NO_SPACE
     assert site.start("back", web.url, "--revision=A") == {"m.bin": LARGE}
+
+
+def test_an_archive_that_may_not_fit_deletes_no_model_to_which_a_neighbour_may_go_back(
+    site: Site, web: WebServer
+) -> None:
+    web.content = model = os.urandom(SIZE // 4)
+    site.start("neighbour", web.url, "--worker=neighbour", "--revision=A")
+    web.content = tar({"random": os.urandom(SIZE // 4), "zeros": bytes(SIZE)})
+    assert site.start("new", f"{web.url}.tgz") == Failure.NO_SPACE
+    web.content = tar({"random": os.urandom(SIZE // 2)})
+    assert site.start("larger", f"{web.url}.tgz") == Failure.NO_SPACE
+    assert [blob.read_bytes() for blob in site.blobs()] == [model]
+
+
+def test_the_files_of_a_killed_attempt_do_not_make_the_disk_count_as_already_full(site: Site, web: WebServer) -> None:
+    (staged := site.pods / "pod.0/staged").mkdir(parents=True)
+    (staged / "data").write_bytes(data := bytes(SIZE * 95 // 100))
+    web.content = tar({"data": data})
+    assert site.start("pod", f"{web.url}.tgz") == Failure.NO_SPACE
