@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from informers import Object
@@ -32,6 +32,8 @@ DOWNLOAD_VOLUME = "sedna-storage-initializer"
 NODE_CACHES = "/var/lib/pysedna/hub"  # with another path, every node would download its models again
 CACHE_VOLUME = "sedna-download-cache"
 _CACHE_MOUNT = {"name": CACHE_VOLUME, "mountPath": "/download-cache"}
+_COMMAND = ("python", "-m", "pysedna.sedna.downloader")
+_VERSION = re.compile(r"[:@][^/]*$")  # the tag and the digest of an image
 _CONTAINER_PREFIX = "sedna-download-"
 # An earlier release named these containers hub-download-N, and its pods keep running after an upgrade.
 _CONTAINER_NAME = re.compile(rf"({_CONTAINER_PREFIX}|hub-download-)\d+")
@@ -119,6 +121,24 @@ class Downloader:
         volumes = [private if volume["name"] == private["name"] else volume for volume in spec["volumes"]]
         return {**template, "spec": {**spec, "volumes": volumes}}
 
+    def without_cache(self, pod_spec: Mapping[str, Any], namespace: str) -> dict[str, Any]:
+        """Return a pod spec without the volume of a namespace's cache, and without our containers, which may mount it.
+
+        An earlier release of the manager may have built the pod spec, so our image may have any version.
+        """
+        repository, own_volumes = _VERSION.sub("", self.image), replace(self, namespace=namespace).volumes()
+
+        def is_ours(container: Mapping[str, Any]) -> bool:
+            image = str(container.get("image"))
+            has_our_image = image == repository or image.startswith((f"{repository}:", f"{repository}@"))
+            return has_our_image and container.get("command") == [*_COMMAND]
+
+        return {
+            **pod_spec,
+            "volumes": [volume for volume in mappings_in(pod_spec, "volumes") if volume not in own_volumes],
+            "initContainers": [each for each in mappings_in(pod_spec, "initContainers") if not is_ours(each)],
+        }
+
     def container(self, index: int, download: Download) -> dict[str, Any]:
         """Return the init container for a download. The function `for_worker` adapts the container to a worker."""
         name = f"{_CONTAINER_PREFIX}{index}"
@@ -132,7 +152,7 @@ class Downloader:
             "name": name,
             "image": self.image,
             "imagePullPolicy": "IfNotPresent",
-            "command": ["python", "-m", "pysedna.sedna.downloader"],
+            "command": [*_COMMAND],
             "args": [*map(literal, args)],
             **({"env": [*download.credentials]} if download.credentials else {}),
             # An index on the node may belong to another user, so its reader keeps the capabilities of the worker.
@@ -161,16 +181,6 @@ def uses_node_cache(pod_spec: Mapping[str, Any]) -> bool:
     """Return whether a pod mounts the directory in which its node caches downloads."""
     sources = (volume.get("hostPath") for volume in pod_spec.get("volumes") or ())
     return any(isinstance(each, Mapping) and str(each.get("path")).startswith(f"{NODE_CACHES}/") for each in sources)
-
-
-def without_cache(pod_spec: Mapping[str, Any], namespace: str) -> dict[str, Any]:
-    """Return a pod spec without the volume of this namespace's cache, and without the containers that may mount it."""
-    own_volumes = Downloader(namespace=namespace).volumes()
-    return {
-        **pod_spec,
-        "volumes": [volume for volume in mappings_in(pod_spec, "volumes") if volume not in own_volumes],
-        "initContainers": [each for each in mappings_in(pod_spec, "initContainers") if not runs_downloader(each)],
-    }
 
 
 def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, Any]], user: CacheUser) -> dict[str, Any]:

@@ -273,7 +273,7 @@ class _SiteView:
     ) -> tuple[Mapping[str, Any] | None, Problem | None]:
         """Return (template, None) if the template passes the access check, and otherwise (None, the reason)."""
         snapshot = self._snapshot
-        allowed = snapshot.references.host_paths, snapshot.reserved_accounts
+        allowed = snapshot.references, snapshot.reserved_accounts
         if template is None or (problem := check_saved_template(snapshot.job, template, *allowed)) is None:
             return template, None
         return None, Problem(problem.reason, _shown(f"a rollback must not use {what}: {problem.message}"))

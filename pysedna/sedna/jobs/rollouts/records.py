@@ -206,5 +206,5 @@ def annotations_of(record: Site | Rollout, template: Mapping[str, Any] | None = 
 def _decode(stored: Object | None, annotation: str, type_: type[T]) -> T | None:
     try:
         return None if stored is None else msgspec.json.decode(stored.annotations.get(annotation, ""), type=type_)
-    except msgspec.DecodeError:  # a damaged record counts as missing, and its controller writes a new one
-        return None
+    except (msgspec.DecodeError, RecursionError):
+        return None  # a damaged record counts as missing, and its controller writes a new one

@@ -18,6 +18,7 @@ EDITS: dict[str, Callable[[Any], object]] = {
     "/etc": lambda spec: spec["volumes"].append({"name": "system", "hostPath": {"path": "/etc"}}),
     "pysedna-manager": lambda spec: spec.update(serviceAccountName="pysedna-manager"),
     "hub/other": lambda spec: spec["volumes"][-1]["hostPath"].update(path=f"{NODE_CACHES}/other"),
+    "impostor:1": lambda spec: spec["initContainers"][0].update(image="impostor:1"),
     "/whole-cache": lambda spec: spec["containers"][0]["volumeMounts"].append(
         {"name": CACHE_VOLUME, "mountPath": "/whole-cache"}
     ),
@@ -61,3 +62,11 @@ def test_a_deployment_with_a_forbidden_edit_keeps_running_and_a_rollback_leaves_
     fleet.pass_time(60)
     assert (fleet.serving(), fleet.site(0)["reason"]) == ({0: "v1"}, "RolledBack")
     assert "/etc" not in str(fleet.workers())
+
+
+def test_a_saved_template_that_is_nested_too_deeply_blocks_no_edit() -> None:
+    fleet = Fleet(1)
+    for record in fleet.cluster.all(REVISION):
+        fleet.annotate(REVISION, record["metadata"]["name"], TEMPLATE, '{"spec":' + "[" * 100_000)
+    fleet.edit_site(0, image="worker:2")
+    fleet.until(lambda: "worker:2" in str(fleet.workers()), 60)
