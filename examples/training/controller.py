@@ -24,7 +24,7 @@ POD, SERVICE = ("v1", "Pod"), ("v1", "Service")
 JOB, ROLE, RUN = "example.com/training-job", "example.com/role", "example.com/run"  # the labels of the pods
 RESULT = "example.com/result"  # an annotation of a finished job, because a restore from a backup loses the status
 PORT = 29500
-MAX_BYTES = 4_000_000  # for the JSON of all pods of a job, so that one user cannot use up the operator's memory
+MAX_BYTES = 4_000_000  # for all pods of a job, so that one user cannot use up the operator's memory
 FINISHED = ("Succeeded", "Failed")
 Count = Annotated[int, msgspec.Meta(ge=0, le=2**31 - 1)]
 
@@ -103,6 +103,12 @@ def service_of(job: TrainingJob) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "Service", "spec": spec}
 
 
+def size_of(pod: dict[str, Any]) -> int:
+    """Estimate the bytes of a pod. Each JSON object takes memory and time, even if it is as short as "{}"."""
+    text = msgspec.json.encode(pod)
+    return len(text) + 50 * text.count(b"{")
+
+
 def phase_of(pod: Object) -> str:
     """Return the phase of a pod. A deleted pod ends as Succeeded or Failed too, but that says nothing of its work."""
     return "Deleted" if pod.deletion_timestamp else str(pod.get("status", {}).get("phase"))
@@ -160,7 +166,7 @@ def reconcile(job: TrainingJob, context: Context) -> Result | None:
         context.apply_children(child for child in children if phase_of(child) in FINISHED or child.controller is None)
         return expire(job, context)
     if status.phase in ("Pending", "Running"):
-        if (size := (job.spec.workers + 1) * len(msgspec.json.encode(pod_of(job, 0)))) > MAX_BYTES:
+        if (size := (job.spec.workers + 1) * size_of(pod_of(job, 0))) > MAX_BYTES:
             raise TerminalError(f"the pods would take {size} bytes, but the limit is {MAX_BYTES}: use fewer workers")
         succeeded = set(status.succeeded)
         to_run = [pod_of(job, rank) for rank in range(job.spec.workers + 1) if name_of(job, rank) not in succeeded]

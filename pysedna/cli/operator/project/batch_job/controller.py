@@ -8,7 +8,7 @@ from pysedna import Context, CustomResource, Manager, Object, Owns, Status, Term
 
 POD = ("v1", "Pod")
 FINISHED = ("Succeeded", "Failed")
-MAX_BYTES = 4_000_000  # for the JSON of all pods of a batch, so that one user cannot use up the operator's memory
+MAX_BYTES = 4_000_000  # for all pods of a batch, so that one user cannot use up the operator's memory
 
 
 class BatchSpec(msgspec.Struct):
@@ -54,6 +54,12 @@ def pod_of(batch: Batch, shard: int) -> dict[str, Any]:
     }
 
 
+def size_of(pod: dict[str, Any]) -> int:
+    """Estimate the bytes of a pod. Each JSON object takes memory and time, even if it is as short as "{}"."""
+    text = msgspec.json.encode(pod)
+    return len(text) + 50 * text.count(b"{")
+
+
 def phase_of(pod: Object) -> str:
     """Return the phase of a pod. A deleted pod ends as Succeeded or Failed too, but that says nothing of its work."""
     return "Deleted" if pod.deletion_timestamp else str(pod.get("status", {}).get("phase"))
@@ -74,7 +80,7 @@ def reconcile(batch: Batch, context: Context) -> None:
 
     if status.phase in FINISHED:
         context.apply_children(pod for pod in pods if phase_of(pod) in FINISHED)  # keep their logs, and stop the rest
-    elif (size := batch.spec.shards * len(msgspec.json.encode(pod_of(batch, 0)))) > MAX_BYTES:
+    elif (size := batch.spec.shards * size_of(pod_of(batch, 0))) > MAX_BYTES:
         raise TerminalError(f"the pods would take {size} bytes, but the limit is {MAX_BYTES}: use a smaller template")
     else:
         done, desired = set(status.succeeded), (pod_of(batch, shard) for shard in range(batch.spec.shards))
