@@ -52,7 +52,8 @@ def test_an_informer_with_a_long_watch_leaves_a_hung_server_without_a_list(contr
 
 def test_answered_pings_do_not_keep_an_overdue_watch_open(control_plane, space, pings, monkeypatch):
     monkeypatch.setattr("informers.rest.watch_stream.Deadline", lambda seconds: Deadline(0))  # the time is over
-    options = {"resource_version": "0", "timeout_seconds": 3600, "allow_bookmarks": False}
+    version = control_plane.client.resource(MAP).list(namespace=space).resource_version
+    options = {"resource_version": version, "timeout_seconds": 3600, "allow_bookmarks": False}
     with control_plane.client.resource(MAP).watch(namespace=space, **options) as stream, pytest.raises(RequestTimeout):
         list(stream)
     assert pings
@@ -61,9 +62,12 @@ def test_answered_pings_do_not_keep_an_overdue_watch_open(control_plane, space, 
 def test_a_backlog_that_exceeds_the_flow_control_window_arrives_completely(control_plane, space, monkeypatch):
     monkeypatch.setattr("informers.transport.http2._WINDOW", 1 << 16)
     maps, metadata = control_plane.client.resource(MAP), {"namespace": space, "labels": {"large": "true"}}
+    version = maps.list(namespace=space).resource_version
     for name in "abcdef":
         maps.create({"metadata": metadata | {"name": name}, "data": {"text": name * 500_000}})
-    with maps.watch(namespace=space, label_selector="large", resource_version="0", timeout_seconds=TIMEOUT) as stream:
+    with maps.watch(
+        namespace=space, label_selector="large", resource_version=version, timeout_seconds=TIMEOUT
+    ) as stream:
         assert {next(stream).object["data"]["text"] for _ in "abcdef"} == {name * 500_000 for name in "abcdef"}
 
 
