@@ -1,4 +1,4 @@
-"""Three more kube-apiservers for the etcd of a `Cluster`, which the benchmark in failover.py freezes and restarts.
+"""More kube-apiservers for the etcd of a `Cluster`, which the benchmark in failover.py freezes and restarts.
 
 The cluster's own API server is never disturbed, so the benchmark can use that server to edit and observe objects.
 """
@@ -78,10 +78,10 @@ class ApiServer:
 
 
 @contextmanager
-def api_servers(cluster: Cluster) -> Iterator[list[ApiServer]]:
-    """Run three servers, and yield them when they are ready."""
+def api_servers(cluster: Cluster, count: int) -> Iterator[list[ApiServer]]:
+    """Run `count` servers, and yield them when they are ready."""
     with tempfile.TemporaryDirectory(dir=cluster.folder) as folder, ExitStack() as stack:
-        servers = [ApiServer(cluster, Path(folder), f"server-{port}", port) for port in free_ports(3)]
+        servers = [ApiServer(cluster, Path(folder), f"server-{port}", port) for port in free_ports(count)]
         for server in servers:
             stack.callback(server.process.kill)
             server.start()

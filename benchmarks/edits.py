@@ -29,7 +29,7 @@ KINDS = (PAGE, CONFIG_MAP, SECRET)
 INTERVAL = 0.5
 """Seconds between two edits for each operator."""
 
-_RULES = (
+RULES = (
     {"apiGroups": ["example.com"], "resources": ["pages", "pages/status"], "verbs": ["*"]},
     {"apiGroups": [""], "resources": ["configmaps", "secrets"], "verbs": ["*"]},
 )
@@ -102,7 +102,7 @@ def running(setting: Setting, balancer: LoadBalancer, rows: Iterable[str], *, pa
     for row in rows:
         namespace = cluster.new_namespace()
         keys = [resource.create(operators.new_page(f"page-{number}", namespace)).key for number in range(pages)]
-        prepared.append((row, namespace, cluster.add_user("operator", rules=_RULES, namespace=namespace), keys))
+        prepared.append((row, namespace, cluster.add_user("operator", rules=RULES, namespace=namespace), keys))
     with ExitStack() as stack:
         started = []
         for row, namespace, user, keys in prepared:

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from http.client import HTTPException
 
+import etcd_pause
 import operators
 from api_servers import SHUTDOWN_DELAY, ApiServer, api_servers, rejecting
 from audit import Request
@@ -26,7 +27,8 @@ from report import Figures, Goal, Table
 from setting import Setting
 
 HANG, RESTART, REJECTED, IDLE = "hung server, s", "rolling restart, s", "429s, s", "idle timeout, s"
-RELISTS, REQUESTS = "relists", "idle, requests per minute"
+RELISTS, REQUESTS = "relists", "idle, requests per watch and minute"
+HTTP_HANG = "hung server in HTTP mode, s"
 PAGES = 100
 # A watch cache keeps at least 75 s of history, and doubles its capacity of 100 events as necessary. At this interval,
 # the history of 200 events expires after 80 s. With slightly more frequent changes, that would take almost 150 s.
@@ -43,10 +45,12 @@ class Timing:
     idle_timeout: int
     longest_delay: int
     """How long the benchmark waits for the result of an edit."""
+    first_bookmark: int
+    """How long the watches behind haproxy in HTTP mode are open before the hang."""
 
 
-FULL = Timing(hang=50, rejection=40, idle_timeout=20, longest_delay=120)
-QUICK = Timing(hang=1, rejection=3, idle_timeout=3, longest_delay=15)
+FULL = Timing(hang=50, rejection=40, idle_timeout=20, longest_delay=200, first_bookmark=60)
+QUICK = Timing(hang=1, rejection=3, idle_timeout=3, longest_delay=25, first_bookmark=0)
 
 ABOUT = """
 Three kube-apiservers share one etcd, and run behind {haproxy} in TCP mode. haproxy checks `/readyz` every 2 s. After
@@ -55,13 +59,15 @@ the section "Operators" run at the same time, each with its own service account 
 connection settings of their libraries, and run without leader election.
 
 Every {interval} s, the benchmark edits another Page of each operator, through a fourth API server that is not behind
-haproxy. The first four columns show the *worst delay* from an edit until the operator has stored the Page's new status.
+haproxy. The first five columns show the *worst delay* from an edit until the operator has stored the Page's new status.
 The benchmark waits at most {timing.longest_delay} s for a status, so that figure would mean "at least
 {timing.longest_delay} s".
 
 - *Hung server:* the server that has all watches of both operators is suspended with SIGSTOP, and is never resumed. The
   watches are only a few seconds old and have just delivered events, so the timeouts of both libraries have almost their
   full time left.
+- *Hung server in HTTP mode:* the same hang, for a second pair of operators behind a haproxy that terminates TLS and
+  answers their pings itself. These watches are a minute old, so they have received their first bookmark.
 - *Rolling restart:* the servers are restarted one after the other, starting with the server that has all watches. After
   SIGTERM, a server keeps serving for {shutdown_delay} s while its `/readyz` fails (`--shutdown-delay-duration`).
 - *429s:* for {timing.rejection} s, API Priority and Fairness rejects every new request of the operators. So the delay
@@ -70,9 +76,13 @@ The benchmark waits at most {timing.longest_delay} s for a status, so that figur
   nothing to do, while objects of the same kinds change in another namespace. After the servers have dropped the
   operators' initial resourceVersions from their history, the scene continues for one and a half idle timeouts. Only
   then are the Pages edited. *Relists* are the full lists during this scene, including streamed lists.
-- *Requests per minute* are counted in the servers' audit logs during the same two minutes, for a second pair of idle
-  operators whose load balancer has an idle timeout of an hour. client-go renews each watch only every 5 to 10 minutes,
-  which this period is too short to show. Its HTTP/2 pings are not requests.
+- *Requests per watch and minute* are counted in the audit log of another API server, where a pair of operators stays
+  idle during all these scenes, for about nine minutes. HTTP/2 pings are not requests.
+- *etcd pause:* only pysedna runs in this scene, with leader election and {watches} watches. etcd is suspended for
+  {pause} s, just before a renewal of the Lease. Every list request counts, even a list of one object.
+
+We changed the method in January 2027. Until then, idle requests were counted for two minutes and per operator, and
+only one pair of operators ran during the hang.
 
 A run fails if a scene did not take place as described, for example if an operator received no 429. To measure only this
 table again, install haproxy and run `make bench BENCH_ARGS=failover`.
@@ -86,13 +96,23 @@ def compare(setting: Setting) -> Table:
     """Measure both operators in all scenes."""
     programs, timing = setting.programs, QUICK if setting.quick else FULL
     haproxy = programs.haproxy.build or "haproxy"
-    about = ABOUT.format(haproxy=haproxy, interval=INTERVAL, timing=timing, shutdown_delay=SHUTDOWN_DELAY)
+    about = ABOUT.format(
+        haproxy=haproxy,
+        interval=INTERVAL,
+        timing=timing,
+        shutdown_delay=SHUTDOWN_DELAY,
+        watches=setting.size(etcd_pause.NAMESPACES) * len(KINDS),
+        pause=etcd_pause.SECONDS,
+    )
     table = Table("When an API server fails", about, builds=operators.builds(programs, (GO, OURS)))
     table.goals = [
-        Goal(OURS, HANG, 40),
+        Goal(OURS, HANG, 30),
         Goal(OURS, HANG, 0, GO, difference=True, strict=True),
         Goal(OURS, RESTART, 3, GO, difference=True),
         Goal(OURS, RELISTS, 0),
+        Goal(OURS, REQUESTS, 0.5),
+        Goal(OURS, etcd_pause.LISTS, 0),
+        Goal(OURS, etcd_pause.LEASES, 0),
     ]
     for row, program in ((GO, programs.go), (OURS, programs.ours)):
         if problems := [needed.problem for needed in (programs.haproxy, program) if needed.path is None]:
@@ -107,26 +127,39 @@ def measure(setting: Setting, timing: Timing, rows: list[str]) -> Results:
     """Play all scenes on new servers."""
     cluster = setting.cluster
     operators.clear(cluster)
-    with api_servers(cluster) as servers, load_balancer(setting.programs.haproxy, cluster, servers) as balancer:
-        # The idle timeout comes first, because the other scenes enlarge the history of the watch caches. The hang comes
-        # last, because its server stays frozen.
-        scenes = [scene(setting, timing, balancer, rows) for scene in (idle_timeout, rejections, rolling_restart, hang)]
-    scenes.reverse()  # the order of the columns
-    return {row: {column: value for scene in scenes for column, value in scene[row].items()} for row in rows}
+    with (
+        api_servers(cluster, 4) as (undisturbed, *servers),
+        load_balancer(setting.programs.haproxy, cluster, servers) as balancer,
+        load_balancer(setting.programs.haproxy, cluster, [undisturbed]) as calm,
+    ):
+        with _counting_idle_requests(setting, timing, calm, rows) as idle:
+            # The idle timeout comes first, because the other scenes enlarge the history of the watch caches. The hang
+            # comes last, because its server stays frozen.
+            plays = (idle_timeout, rejections, rolling_restart, hang)
+            scenes = [play(setting, timing, balancer, rows) for play in plays]
+        paused = {OURS: etcd_pause.measure(setting, calm)} if OURS in rows else {}
+    scenes = [*reversed(scenes), idle, paused]  # the order of the columns
+    return {row: {column: value for scene in scenes for column, value in scene.get(row, {}).items()} for row in rows}
 
 
 def hang(setting: Setting, timing: Timing, balancer: LoadBalancer, rows: list[str]) -> Results:
-    """Freeze the server that the operators are connected to."""
+    """Freeze the server that the operators are connected to, through load balancers in TCP mode and in HTTP mode."""
     server = balancer.servers[0]
-    with _running_at(server, setting, balancer, rows) as started:
-        server.process.freeze()
-        end = time.monotonic() + timing.hang
-        with editing(setting, started):
-            wait_until(lambda: not balancer.is_up(server), "the load balancer had noticed the hung server")
-            if not balancer.connections(server):
-                raise RuntimeError("the connections to the hung server were closed when its health check failed")
-            time.sleep(max(0, end - time.monotonic()))
-        return {operator.row: {HANG: operator.delay(timing.longest_delay)} for operator in started}
+    with (
+        load_balancer(setting.programs.haproxy, setting.cluster, balancer.servers, mode="http") as proxy,
+        _running_at(server, setting, proxy, rows) as proxied,
+    ):
+        time.sleep(timing.first_bookmark)
+        with _running_at(server, setting, balancer, rows) as started:
+            server.process.freeze()
+            end, limit = time.monotonic() + timing.hang, timing.longest_delay
+            with editing(setting, [*started, *proxied]):
+                wait_until(lambda: not balancer.is_up(server), "the load balancer had noticed the hung server")
+                if not balancer.connections(server):
+                    raise RuntimeError("the connections to the hung server were closed when its health check failed")
+                time.sleep(max(0, end - time.monotonic()))
+            pairs = zip(started, proxied, strict=True)
+            return {tcp.row: {HANG: tcp.delay(limit), HTTP_HANG: http.delay(limit)} for tcp, http in pairs}
 
 
 def rolling_restart(setting: Setting, timing: Timing, balancer: LoadBalancer, rows: list[str]) -> Results:
@@ -155,29 +188,23 @@ def rejections(setting: Setting, timing: Timing, balancer: LoadBalancer, rows: l
 
 
 def idle_timeout(setting: Setting, timing: Timing, balancer: LoadBalancer, rows: list[str]) -> Results:
-    """Leave operators idle behind a load balancer with a short idle timeout, and others behind the ordinary one."""
+    """Leave operators idle behind a load balancer with a short idle timeout."""
     haproxy, servers = setting.programs.haproxy, balancer.servers
     with (
         load_balancer(haproxy, setting.cluster, servers, idle_timeout=timing.idle_timeout) as impatient,
         running(setting, impatient, rows, pages=1) as cut,
-        running(setting, balancer, rows, pages=1) as undisturbed,
     ):
-        before, began = [operator.requests() for operator in (*cut, *undisturbed)], time.monotonic()
+        before = [operator.requests() for operator in cut]
         with _expecting_idle_timeout(impatient):
             _change_other_objects(setting, servers, extra=1.5 * timing.idle_timeout)
-        idle = [since(old, new.requests()) for old, new in zip(before[len(cut) :], undisturbed, strict=True)]
-        minutes = (time.monotonic() - began) / 60
-        with editing(setting, [*cut, *undisturbed]):
+        with editing(setting, cut):
             time.sleep(INTERVAL)
-        if max(operator.delay(timing.longest_delay) for operator in undisturbed) == timing.longest_delay:
-            raise RuntimeError("an operator whose idle requests were counted no longer reconciles its Page")
         return {
             operator.row: {
                 IDLE: operator.delay(timing.longest_delay),
                 RELISTS: sum(request.is_full_list for request in since(earlier, operator.requests())),
-                REQUESTS: len(requests) / minutes,
             }
-            for operator, earlier, requests in zip(cut, before, idle, strict=False)
+            for operator, earlier in zip(cut, before, strict=True)
         }
 
 
@@ -199,6 +226,24 @@ def check_watches(row: str, requests: Mapping[str, Sequence[Request]], server: s
     watches = {name: sum(request.is_open_watch for request in received) for name, received in requests.items()}
     if not sum(watches.values()) == watches[server] >= len(KINDS):
         raise RuntimeError(f"{row}: expected {len(KINDS)} open watches, all at {server}, got {watches}")
+
+
+@contextmanager
+def _counting_idle_requests(
+    setting: Setting, timing: Timing, balancer: LoadBalancer, rows: list[str]
+) -> Iterator[Results]:
+    """Leave operators idle during the block. The yielded results are filled in when the block ends."""
+    results: Results = {}
+    with running(setting, balancer, rows, pages=1) as started:
+        before, began = [operator.requests() for operator in started], time.monotonic()
+        yield results
+        minutes = (time.monotonic() - began) / 60
+        for operator, earlier in zip(started, before, strict=True):
+            results[operator.row] = {REQUESTS: len(since(earlier, operator.requests())) / len(KINDS) / minutes}
+        with editing(setting, started):
+            time.sleep(INTERVAL)
+        if max(operator.delay(timing.longest_delay) for operator in started) == timing.longest_delay:
+            raise RuntimeError("an operator whose idle requests were counted no longer reconciles its Page")
 
 
 @contextmanager

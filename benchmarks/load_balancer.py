@@ -1,4 +1,4 @@
-"""haproxy in TCP mode in front of several API servers, with a health check of /readyz.
+"""haproxy in front of several API servers, with a health check of /readyz.
 
 As in haproxy's default configuration, a server that fails its health checks gets no new connections, but its existing
 connections stay open.
@@ -12,6 +12,7 @@ import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import Literal
 
 from api_servers import ApiServer
 from cluster import Cluster
@@ -24,18 +25,18 @@ from pysedna.testing.control_plane.process import Server
 
 _CONFIGURATION = """
 global
-    maxconn 200
+    maxconn 2000
     stats socket {folder}/socket level admin
 listen api
-    bind 127.0.0.1:{port}
-    mode tcp
+    bind 127.0.0.1:{port} {accept_tls}
+    mode {mode}
     balance roundrobin
     option redispatch
     option httpchk GET /readyz
     timeout connect 5s
     timeout client {idle_timeout}s
     timeout server {idle_timeout}s
-    default-server check check-ssl verify none inter 2s fall 3 rise 2
+    default-server check check-ssl verify none inter 2s fall 3 rise 2 {connect_tls}
 """
 
 
@@ -86,14 +87,28 @@ class LoadBalancer:
 
 @contextmanager
 def load_balancer(
-    haproxy: Program, cluster: Cluster, servers: list[ApiServer], *, idle_timeout: int = 3600
+    haproxy: Program,
+    cluster: Cluster,
+    servers: list[ApiServer],
+    *,
+    idle_timeout: int = 3600,
+    mode: Literal["tcp", "http"] = "tcp",
 ) -> Iterator[LoadBalancer]:
-    """Run haproxy, which closes each connection that has been silent for `idle_timeout` seconds."""
+    """Run haproxy, which closes each connection that has been silent for `idle_timeout` seconds.
+
+    In the mode "http", haproxy terminates TLS with the servers' certificate, and speaks HTTP/2 on both sides.
+    """
     with tempfile.TemporaryDirectory(dir=cluster.folder) as name:
         folder, port = Path(name), free_ports(1)[0]
         lines = [f"    server {server.name} 127.0.0.1:{server.port}\n" for server in servers]
         file = folder / "haproxy.cfg"
-        file.write_text(_CONFIGURATION.format(folder=folder, port=port, idle_timeout=idle_timeout) + "".join(lines))
+        tls = {"accept_tls": "", "connect_tls": ""}
+        if mode == "http":
+            certificate, bundle = cluster.servers.certificate, folder / "bundle.pem"
+            bundle.write_text(certificate.read_text() + certificate.with_suffix(".key").read_text())
+            tls = {"accept_tls": f"ssl crt {bundle} alpn h2,http/1.1", "connect_tls": "ssl alpn h2 check-alpn http/1.1"}
+        start = _CONFIGURATION.format(folder=folder, port=port, idle_timeout=idle_timeout, mode=mode, **tls)
+        file.write_text(start + "".join(lines))
         process, balancer = (
             Server("haproxy", directory=folder, temporary=False),
             LoadBalancer(cluster, servers, folder, port),

@@ -72,6 +72,10 @@ class Process:
         """Send SIGKILL."""
         self._process.kill()
 
+    def is_running(self) -> bool:
+        """Return whether the process has not exited."""
+        return self._process.poll() is None
+
     def cpu(self) -> float:
         """Return the CPU seconds that it has used."""
         return cpu_seconds(self._process.pid)

@@ -14,7 +14,7 @@ class Backlog(ListWatch):
     """Starts from the time before the pods existed, so that each of them arrives as an event."""
 
     def __init__(self, pods):
-        self.pods, self.compress = pods, pods.compress
+        self.pods, self.compress, self.may_have_pings = pods, pods.compress, pods.may_have_pings
 
     def list(self, **_):
         return ObjectList([], VERSION)
