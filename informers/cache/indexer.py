@@ -155,6 +155,8 @@ class Indexer:
         on_index_error: IndexErrorHook | None = None,
     ) -> None:
         self._lock = threading.RLock()
+        # Also held while `_items` is changed in place. `get` takes only this lock, so it waits for no index function.
+        self._items_lock = threading.RLock()
         self._items: dict[ObjectKey, Object] = {}
         self._indices = {name: _index(name, fn) for name, fn in (indexers or {}).items()}
         self._on_index_error = on_index_error
@@ -198,14 +200,15 @@ class Indexer:
             columns = [self._column(index, changes) for index in indices]
             items = self._items
             olds: list[Object | None] = []
-            for key, obj in changes:
-                if obj is None:
-                    old = items.pop(key, None)
-                else:
-                    if (old := items.get(key)) is not None:
-                        share_key(obj, old)
-                    items[key] = obj
-                olds.append(old)
+            with self._items_lock:
+                for key, obj in changes:
+                    if obj is None:
+                        old = items.pop(key, None)
+                    else:
+                        if (old := items.get(key)) is not None:
+                            share_key(obj, old)
+                        items[key] = obj
+                    olds.append(old)
             for index, column in zip(indices, columns, strict=True):
                 index.apply(changes, column, olds)
 
@@ -234,7 +237,7 @@ class Indexer:
 
         :param message: the message of the `InformerInherited` error
         """
-        self._lock = threading.RLock()
+        self._lock, self._items_lock = threading.RLock(), threading.RLock()
         self._disowned = message
 
     # ---- reading
@@ -246,8 +249,9 @@ class Indexer:
         :raises InformerInherited: the store belongs to an informer of the parent process
         """
         self._check_owned()
-        # A single dict lookup is atomic, so readers need not wait while a batch is applied.
-        return self._items.get(as_key(key))
+        key = as_key(key)
+        with self._items_lock:
+            return self._items.get(key)
 
     def list(self) -> Objects:
         """Return all objects, in the order in which their keys were added."""
@@ -262,7 +266,8 @@ class Indexer:
             return [*self._items]
 
     def __len__(self) -> int:
-        return len(self._items)
+        with self._items_lock:
+            return len(self._items)
 
     def __contains__(self, key: KeyLike) -> bool:
         return self.get(key) is not None

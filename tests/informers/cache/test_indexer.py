@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
@@ -192,3 +193,18 @@ def test_indices_agree_with_a_scan_after_any_changes():
             expected = sorted(cached_key for cached_key, obj in model.items() if value in by_users(obj))
             assert keys(store.by_index("users", value)) == expected
     assert sorted(store.index_values("users")) == sorted({user for obj in model.values() for user in by_users(obj)})
+
+
+def test_no_reader_sees_half_of_the_changes():
+    store, old, new, reads = Indexer(), pod("old"), pod("new"), []
+    store.add(old)
+
+    def changes(pool):
+        yield old.key, None
+        reads.extend([pool.submit(len, store), pool.submit(store.get, new.key)])
+        wait(reads, timeout=0.1)  # gives the readers a chance to return too early
+        yield new.key, new
+
+    with ThreadPoolExecutor() as pool:
+        store.apply(changes(pool))
+    assert [read.result() for read in reads] == [1, new]
