@@ -23,6 +23,7 @@ from informers.rest.request import Command, CommandResult, Request, ResourceInfo
 from informers.rest.watch_stream import HttpWatchStream
 from informers.transport.exchange import Cancellation
 from informers.transport.transport import Call, Transport
+from informers.transport.urgency import unthrottled
 from workqueue.clock import Deadline
 
 _log = logging.getLogger(__name__)
@@ -85,7 +86,8 @@ class HttpBackend:
         call = replace(_call(request), needs_pings=seconds is None or seconds > SHORT_WATCH)
         deadline = Deadline(timeout)
         try:
-            stream = self._transport.open(call, timeout)
+            with unthrottled():  # as in client-go
+                stream = self._transport.open(call, timeout)
         except ApiError as error:
             if error.status != 404:
                 raise

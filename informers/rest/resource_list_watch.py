@@ -10,6 +10,7 @@ from informers.list_watch import ListWatch, ObjectList, Outage, Versions, WatchL
 from informers.objects.compression import Compress
 from informers.rest.request import ResourceInfo
 from informers.transport.exchange import Cancellation
+from informers.transport.urgency import unthrottled
 
 _PACE = 64 << 10
 """The minimum download rate for a list, in bytes per second.
@@ -103,7 +104,7 @@ class ResourceListWatch(ListWatch):
 
     def latest_version(self, *, timeout: float | None = None) -> str:
         """See `ListWatch.latest_version`. Lists the metadata of at most one object, at the latest resourceVersion."""
-        with self._cancel_scope(self._cancellation):
+        with self._cancel_scope(self._cancellation), unthrottled():  # this request is a part of resuming a watch
             return self._read(limit=1, metadata_only=True, timeout=timeout).resource_version
 
     def versions(self, *, timeout: float | None = None) -> tuple[Versions, str] | None:

@@ -59,7 +59,7 @@ from informers.transport.http11 import InvalidBody, InvalidResponse
 from informers.transport.impersonation import Impersonation
 from informers.transport.response import Response
 from informers.transport.server_warnings import parse_warnings, warning_logger
-from informers.transport.urgency import is_urgent
+from informers.transport.urgency import is_throttled
 from workqueue.clock import Clock, MonotonicClock
 from workqueue.fork import after_fork
 from workqueue.rate_limiters import BucketRateLimiter
@@ -283,7 +283,7 @@ class Transport:
             return False
 
     def _throttle(self, call: Call, deadline: float | None) -> None:
-        if self._bucket is None or is_urgent() or call.verb == "watch":  # client-go does not limit watches either
+        if self._bucket is None or not is_throttled():
             return
         wait = self._bucket.reserve(_left(deadline))
         if wait == math.inf:

@@ -3,27 +3,44 @@
 Urgent requests bypass the client's rate limit and use their own connections. While credentials are being renewed,
 urgent requests do not wait but use the old credentials, which may still be valid. controller-runtime gives leader
 election a separate client for the same purpose.
+
+Requests inside an `unthrottled` block bypass only the rate limit.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 
 _urgent = ContextVar("urgent", default=False)
+_unthrottled = ContextVar("unthrottled", default=False)
 
 
-@contextmanager
-def urgent() -> Iterator[None]:
+def urgent() -> AbstractContextManager[None]:
     """Mark all requests that this thread makes inside the block as urgent, including discovery requests."""
-    token = _urgent.set(True)
-    try:
-        yield
-    finally:
-        _urgent.reset(token)
+    return _setting(_urgent)
+
+
+def unthrottled() -> AbstractContextManager[None]:
+    """Exempt the requests that this thread makes inside the block from the client's rate limit."""
+    return _setting(_unthrottled)
 
 
 def is_urgent() -> bool:
     """Return whether this thread is inside an `urgent` block."""
     return _urgent.get()
+
+
+def is_throttled() -> bool:
+    """Return whether the client's rate limit applies to the requests of this thread."""
+    return not (_urgent.get() or _unthrottled.get())
+
+
+@contextmanager
+def _setting(flag: ContextVar[bool]) -> Iterator[None]:
+    token = flag.set(True)
+    try:
+        yield
+    finally:
+        flag.reset(token)

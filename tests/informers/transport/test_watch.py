@@ -352,3 +352,10 @@ def test_watches_do_not_count_against_the_rate_limit(serve, connect):
     for _ in range(5):
         with resource.watch() as stream:
             assert next(stream).object.name == "a"
+
+
+def test_the_check_before_a_watch_is_resumed_does_not_count_against_the_rate_limit(serve, connect):
+    empty = {"kind": "PodList", "metadata": {"resourceVersion": "7"}, "items": []}
+    client = connect(serve(lambda connection, request: connection.answer(empty)), qps=0.0001, burst=3)
+    source = client.resource("v1", "Pod").list_watch()
+    assert [source.latest_version() for _ in range(5)] == ["7"] * 5
