@@ -188,7 +188,8 @@ def test_apply_children_survives_rare_orders_of_events(manifests: list[Json], fa
         context.apply_children(manifests)
 
     second = config("second") | {"metadata": {"name": "second", "namespace": "default", "uid": "second"}}
-    setup = operator(reconcile, owns=[CONFIG, Owns(("v1", "Secret"), update=False)])
+    owns = [Owns(CONFIG, trusted_namespaces=["far"]), Owns(("v1", "Secret"), update=False, trusted_namespaces=["far"])]
+    setup = operator(reconcile, owns=owns)
     assert_converges(setup, [create, delete], objects=[second], replay=faults, rbac=False)
 
 

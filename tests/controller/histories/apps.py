@@ -74,7 +74,11 @@ class Operator:
     def setup(self, manager: Manager, applying: Applying) -> None:
         world, scenario = self._world, self._scenario
         app_class, _ = custom_kinds(world.group)
-        owns = [Owns(CONFIG_MAP), Owns(SECRET, update=False), Owns(world.part, ready=is_working)]
+        owns = [
+            Owns(CONFIG_MAP, trusted_namespaces=world.far),
+            Owns(SECRET, update=False, trusted_namespaces=world.far),
+            Owns(world.part, ready=is_working),
+        ]
         if scenario.has_job:
             owns.append(Owns(JOB, replace=True))
         for role in self.roles:
