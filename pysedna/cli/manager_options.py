@@ -69,7 +69,7 @@ _OPTIONS = (
         show_default="600 with HTTP/2, otherwise 15",
         metavar="SECONDS",
         help="Longest duration of a watch, from 5 to 3600. "
-        "Behind a proxy that terminates TLS, a short watch notices a hung API server sooner.",
+        "Behind a proxy that terminates TLS, choose 15 to notice a hung API server sooner.",
     ),
     click.option(
         "--leader-elect/--no-leader-elect",

@@ -353,7 +353,8 @@ class ChildSet:
                 f'add "{namespace}" to Owns({result.id.kind}, trusted_namespaces=[...])'
             )
         if not owned.cache.covers(result.id.key):
-            raise ValueError(f"the namespace of {result.id} is not watched: add it to Owns(..., namespaces=)")
+            option = f"Owns({result.id.kind}, namespaces={sorted([*owned.cache.informer.namespaces, namespace])})"
+            raise ValueError(f"the namespace of {result.id} is not watched: add it to the manager's, or use {option}")
         if (read := self._origin(result, data.get("metadata") or {})) is not None:
             edit = {} if child is read else _edit(self.owner.latest, read, child, data)  # an Object is immutable
             if edit.keys() - {"metadata"} and not owned.owns.update:

@@ -31,8 +31,8 @@ def check_size(workers: Sequence[Worker], found: ResolvedReferences) -> Problem 
         if total > MAX_BYTES:
             return Problem(
                 TOO_LARGE,
-                f"the pods of a job may take {MAX_BYTES // 2**20} MiB in total, which is enough for only {count} of "
-                f"its {len(workers)} workers: use fewer workers or containers, smaller templates or shorter URLs",
+                f"the pod manifests of a job may have {MAX_BYTES // 2**20} MiB in total, which is enough for only "
+                f"{count} of its {len(workers)} workers: use fewer workers (completions), or shorter templates or URLs",
             )
     return None
 
