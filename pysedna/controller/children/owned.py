@@ -6,12 +6,12 @@ user removes the label from a child that is no longer desired, the reconciler le
 
 Whoever can write in a namespace can give an object there any label, annotation or owner reference. So these prove
 nothing unless the owner trusts the object's namespace. `OwnedKind.trusts` has the rule, and `OwnedKinds` returns no
-object that fails it.
+object that fails it, except to keep a Namespace from being deleted (see `OwnedKinds.stored`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
@@ -44,21 +44,26 @@ class OwnedKind(NamedTuple):
         declared = self.owns.trusted_namespaces
         if namespace in ("", owner.namespace) or declared == ALL_NAMESPACES:
             return True
-        return namespace in declared if declared else not owner.namespace
+        return not owner.namespace if declared is None else namespace in declared
 
-    def candidates(self, owner: Object, *, needs_all: bool) -> Iterator[Object]:
+    def candidates(self, owner: Object, *, needs_all: bool, within: Set[str] | None = None) -> Iterator[Object]:
         """Yield the cached objects in trusted namespaces that name `owner` in a reference or in their annotations.
 
-        :param needs_all: wait for the cache of every trusted namespace, and raise if such a namespace cannot be read
+        :param needs_all: wait for the cache of each of these namespaces, and raise if a namespace cannot be read
+        :param within: the namespaces to search instead of the trusted namespaces
         """
-        informer, is_trusted = self.cache.informer, partial(self.trusts, owner=owner.key)
+
+        def is_searched(namespace: str) -> bool:
+            return self.trusts(namespace, owner=owner.key) if within is None else namespace in within
+
+        informer = self.cache.informer
         for value in (owner.uid, str(owner.key)):
             if needs_all and informer.namespaces:
-                for namespace in filter(is_trusted, informer.namespaces):
+                for namespace in filter(is_searched, informer.namespaces):
                     yield from informer.lister.by_index(_INDEX, value, namespace=namespace)
             else:
                 found = (informer.lister if needs_all else self.cache).by_index(_INDEX, value)
-                yield from (child for child in found if is_trusted(child.namespace))
+                yield from (child for child in found if is_searched(child.namespace))
 
     def cached(self, key: ObjectKey) -> Object | None:
         """Return an object of this kind, if the cache has it."""
@@ -136,8 +141,9 @@ class OwnedKinds:
     def stored(self, owner: Owner, kind: tuple[str, str] | None = None, *, may_miss: bool = False) -> list[Stored]:
         """Return the cached objects that may be children of `owner`.
 
-        One reconciler may own a Namespace, and another reconciler may keep a child of the same owner in it. So that
-        the Namespace is kept too, the result includes such children, although they are not ours.
+        A Namespace among our children may hold a kept child that is not ours, because it belongs to another reconciler
+        of the same owner, or because the operator no longer trusts that namespace. Deleting the Namespace would delete
+        the kept child. So that the Namespace is kept too, the result for all kinds includes such objects.
 
         :param kind: return only objects of this kind; None for all kinds in `owns`
         :param may_miss: skip the namespaces whose cache has not synced, even if `owner` is being deleted
@@ -146,13 +152,15 @@ class OwnedKinds:
         # fine, because a missed child triggers another reconcile when it arrives in the cache. But an owner that is
         # being deleted may be gone before that reconcile, and so may a Namespace that we prune.
         kinds = self._kinds.values() if kind is None else [self[kind]]
-        found = _by_uid(owner, kinds, needs_all=owner.is_deleted and not may_miss)
+        needs_all = owner.is_deleted and not may_miss
+        found = _by_uid(owner, kinds, needs_all=needs_all)
         if kind is None and _NAMESPACE in self._kinds:
             ours = {child.obj.name for child in found.values() if child.obj.kind == _NAMESPACE[1]}
-            for sibling in (each for each in self._siblings if ours and each is not self):
-                served = [owned for owned in sibling._kinds.values() if not owned.cache.is_absent()]
-                for uid, child in _by_uid(owner, served, needs_all=not may_miss).items():
-                    if child.obj.namespace in ours and child.retention is Retention.KEEP:
+            for each in dict.fromkeys([self, *self._siblings]) if ours else ():
+                served = [owned for owned in each._kinds.values() if not owned.cache.is_absent()]
+                inside = _by_uid(owner, served, needs_all=needs_all if each is self else not may_miss, within=ours)
+                for uid, child in inside.items():
+                    if child.retention is Retention.KEEP:
                         found.setdefault(uid, child)
         return [*found.values()]
 
@@ -204,11 +212,13 @@ class OwnedKinds:
         return [key for key in keys if self._kinds[kind].trusts(child.namespace, owner=key)]
 
 
-def _by_uid(owner: Owner, kinds: Iterable[OwnedKind], *, needs_all: bool) -> dict[str, Stored]:
+def _by_uid(
+    owner: Owner, kinds: Iterable[OwnedKind], *, needs_all: bool, within: Set[str] | None = None
+) -> dict[str, Stored]:
     """Return the results of `OwnedKind.candidates` by uid, because a kind may be cached in two API versions."""
     found: dict[str, Stored] = {}
     for owned in kinds:
-        for child in owned.candidates(owner.obj, needs_all=needs_all):
+        for child in owned.candidates(owner.obj, needs_all=needs_all, within=within):
             found.setdefault(child.uid, Stored(child, owned.owns))
     return found
 

@@ -97,7 +97,7 @@ class Owns(CacheOptions):
         returns a bool or a `Readiness`
     :param trusted_namespaces: the namespaces, besides the owner's own, in which `Manager.reconciler` may have children
         of this kind. `ALL_NAMESPACES` means all. Whoever can write this kind in a trusted namespace can forge a child
-        of any owner. By default, a namespaced owner trusts no other namespace, and a cluster-scoped owner trusts all
+        of any owner. With None, a namespaced owner trusts no other namespace, and a cluster-scoped owner trusts all
         namespaces. This option does not change which namespaces are watched
     :raises ValueError: the options contradict each other, or a namespace is invalid
     """
@@ -111,13 +111,12 @@ class Owns(CacheOptions):
     keep: bool | None = None
     strict: bool = True
     ready: Callable[[Any], object] | None = None
-    trusted_namespaces: str | Sequence[str] = ()
+    trusted_namespaces: str | Sequence[str] | None = None
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        if (trusted := self.trusted_namespaces) != ALL_NAMESPACES:
-            names = as_namespaces(trusted, "trusted_namespaces") if trusted else ()
-            object.__setattr__(self, "trusted_namespaces", names)
+        if self.trusted_namespaces:
+            object.__setattr__(self, "trusted_namespaces", as_namespaces(self.trusted_namespaces, "trusted_namespaces"))
         if self.replace and not self.update:
             raise ValueError("replace=True has no effect with update=False: such a child is never changed")
         if self.keep and (self.prune or self.replace):

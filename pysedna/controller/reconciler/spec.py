@@ -137,7 +137,7 @@ class ReconcilerSpec:
 
         The patch adds our finalizer, or notes which Jobs have completed.
         """
-        outside = child.trusted_namespaces != () or not resources[child.kind].namespaced
+        outside = child.trusted_namespaces is not None or not resources[child.kind].namespaced
         kind = kind_of(child.kind)
         return (kind.group, kind.kind) in (CRD, ("batch", "Job")) or (outside and resources[self.kind].namespaced)
 

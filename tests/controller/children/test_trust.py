@@ -32,7 +32,9 @@ def forge(client: Any, namespace: str, owner: ObjectKey) -> None:
         (APP, {"trusted_namespaces": ["monitoring"]}, ["default", "monitoring"]),
         (APP, {"trusted_namespaces": "monitoring"}, ["default", "monitoring"]),
         (APP, {"trusted_namespaces": ALL_NAMESPACES}, NAMESPACES),
+        (APP, {"trusted_namespaces": None}, ["default"]),
         (("v1", "Node"), {}, NAMESPACES),
+        (("v1", "Node"), {"trusted_namespaces": []}, []),
         (("v1", "Node"), {"trusted_namespaces": ["monitoring"]}, ["monitoring"]),
     ],
 )
@@ -59,7 +61,7 @@ def test_a_desired_child_in_an_untrusted_namespace_gets_an_error_that_names_the_
     assert not app.client.resource(MAP).list().items
 
 
-@pytest.mark.parametrize("value", [None, ["Monitoring"], ["", "monitoring"], True])
+@pytest.mark.parametrize("value", [["Monitoring"], ["", "monitoring"], True])
 def test_a_mistake_does_not_trust_all_namespaces(value: Any) -> None:
     with pytest.raises((TypeError, ValueError), match="trusted_namespaces"):
         Owns(MAP, trusted_namespaces=value)
@@ -81,3 +83,13 @@ def test_a_forged_list_of_replacements_causes_few_requests_and_none_elsewhere(
     app.edit(APP, {"metadata": {"annotations": {f"{REPLACING}apps": keys}}})
     app.reconcile(naming([]), Owns(STATEFUL_SET, replace=True), name="apps")
     assert sum((each.verb, each.kind) == ("get", "StatefulSet") for each in app.client.actions) == expected
+
+
+def test_a_namespace_stays_for_a_kept_child_even_if_that_namespace_is_no_longer_trusted(app: App) -> None:
+    kind, data = ("v1", "Namespace"), child(MAP) | {"metadata": {"name": "a", "namespace": "data"}}
+    app.reconcile(naming([child(kind, "data"), data]), kind, Owns(MAP, keep=True, trusted_namespaces=["data"]))
+    upgraded = naming([child(kind, "data")]), kind, Owns(MAP, keep=True)
+    app.reconcile(*upgraded)
+    app.client.resource(APP).delete(app.key)
+    app.reconcile(*upgraded, cascade=True)
+    assert (app.get(), app.client.resource(kind).get("data").deletion_timestamp) == (None, None)
