@@ -18,11 +18,10 @@ from typing import Any
 
 from pysedna.sedna.edge.learning import hot_update_directory
 from pysedna.sedna.edge.locations import HostPaths
-from pysedna.sedna.jobs.children.downloader import CACHE_VOLUME
+from pysedna.sedna.jobs.children.downloader import CACHE_VOLUME, without_cache
 from pysedna.sedna.jobs.children.exclusive import mappings_in
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import ACCOUNT_FORBIDDEN, HOST_PATH_FORBIDDEN, PORT_CLASH, Problem
-from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.worker import Worker
 
 
@@ -37,11 +36,11 @@ def check_access(
 
 
 def check_saved_template(
-    job: Job[Any], template: Mapping[str, Any], found: ResolvedReferences, reserved_accounts: Collection[str]
+    job: Job[Any], template: Mapping[str, Any], host_paths: HostPaths, reserved_accounts: Collection[str]
 ) -> Problem | None:
     """Apply the rules of `check_access` to a complete pod template, to which the manager has added the node's cache."""
-    spec = found.downloader.without_cache(template["spec"], job.namespace)
-    return _check_pod_spec(job, spec, found.host_paths, reserved_accounts)
+    spec = without_cache(template["spec"], job.namespace)
+    return _check_pod_spec(job, spec, host_paths, reserved_accounts)
 
 
 def _check_pod_spec(

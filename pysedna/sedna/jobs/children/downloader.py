@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 
 from informers import Object
@@ -121,23 +121,19 @@ class Downloader:
         volumes = [private if volume["name"] == private["name"] else volume for volume in spec["volumes"]]
         return {**template, "spec": {**spec, "volumes": volumes}}
 
-    def without_cache(self, pod_spec: Mapping[str, Any], namespace: str) -> dict[str, Any]:
-        """Return a pod spec without the volume of a namespace's cache, and without our containers, which may mount it.
+    def with_own_image(self, template: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return a saved pod template in which each download container has an image from the repository of `image`.
 
-        An earlier release of the manager may have built the pod spec, so our image may have any version.
+        Only our program may mount the cache. An earlier version of our image stays, because the node has that version.
         """
-        repository, own_volumes = _VERSION.sub("", self.image), replace(self, namespace=namespace).volumes()
+        spec, repository = template["spec"], _VERSION.sub("", self.image)
 
-        def is_ours(container: Mapping[str, Any]) -> bool:
-            image = str(container.get("image"))
-            has_our_image = image == repository or image.startswith((f"{repository}:", f"{repository}@"))
-            return has_our_image and container.get("command") == [*_COMMAND]
+        def corrected(container: Mapping[str, Any]) -> Mapping[str, Any]:
+            is_ours = re.fullmatch(rf"{re.escape(repository)}([:@][^/]*)?", str(container.get("image")))
+            return container if is_ours or not _has_our_command(container) else {**container, "image": self.image}
 
-        return {
-            **pod_spec,
-            "volumes": [volume for volume in mappings_in(pod_spec, "volumes") if volume not in own_volumes],
-            "initContainers": [each for each in mappings_in(pod_spec, "initContainers") if not is_ours(each)],
-        }
+        containers = [*map(corrected, mappings_in(spec, "initContainers"))]
+        return {**template, "spec": {**spec, "initContainers": containers}} if containers else template
 
     def container(self, index: int, download: Download) -> dict[str, Any]:
         """Return the init container for a download. The function `for_worker` adapts the container to a worker."""
@@ -181,6 +177,20 @@ def uses_node_cache(pod_spec: Mapping[str, Any]) -> bool:
     """Return whether a pod mounts the directory in which its node caches downloads."""
     sources = (volume.get("hostPath") for volume in pod_spec.get("volumes") or ())
     return any(isinstance(each, Mapping) and str(each.get("path")).startswith(f"{NODE_CACHES}/") for each in sources)
+
+
+def without_cache(pod_spec: Mapping[str, Any], namespace: str) -> dict[str, Any]:
+    """Return a pod spec without the volume of this namespace's cache, and without the containers that may mount it."""
+    own_volumes = Downloader(namespace=namespace).volumes()
+    return {
+        **pod_spec,
+        "volumes": [volume for volume in mappings_in(pod_spec, "volumes") if volume not in own_volumes],
+        "initContainers": [each for each in mappings_in(pod_spec, "initContainers") if not _has_our_command(each)],
+    }
+
+
+def _has_our_command(container: Mapping[str, Any]) -> bool:
+    return container.get("command") == [*_COMMAND]
 
 
 def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, Any]], user: CacheUser) -> dict[str, Any]:

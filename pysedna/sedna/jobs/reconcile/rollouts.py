@@ -273,7 +273,7 @@ class _SiteView:
     ) -> tuple[Mapping[str, Any] | None, Problem | None]:
         """Return (template, None) if the template passes the access check, and otherwise (None, the reason)."""
         snapshot = self._snapshot
-        allowed = snapshot.references, snapshot.reserved_accounts
+        allowed = snapshot.references.host_paths, snapshot.reserved_accounts
         if template is None or (problem := check_saved_template(snapshot.job, template, *allowed)) is None:
             return template, None
         return None, Problem(problem.reason, _shown(f"a rollback must not use {what}: {problem.message}"))
@@ -308,7 +308,8 @@ class _SiteView:
             template = self._deployed
         if template is None:
             return None
-        template = self._snapshot.references.downloader.with_allowed_cache(template)
+        downloader = self._snapshot.references.downloader
+        template = downloader.with_own_image(downloader.with_allowed_cache(template))
         # If the node has had no room for two pods, the way back has no room for two pods either.
         stops_first = self._deployment is None or deployments.is_recreated(self._deployment)
         node = pinned_node(template["spec"])

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import pytest
 
-from pysedna.sedna.jobs.children.downloader import CACHE_VOLUME, NODE_CACHES
+from pysedna.sedna.jobs.children.downloader import CACHE_VOLUME, DOWNLOADER_IMAGE, NODE_CACHES
 from pysedna.sedna.jobs.rollouts.records import TEMPLATE
 from tests.sedna.jobs import world
 from tests.sedna.jobs.rollouts.fleet import REVISION, Fleet
@@ -18,7 +19,7 @@ EDITS: dict[str, Callable[[Any], object]] = {
     "/etc": lambda spec: spec["volumes"].append({"name": "system", "hostPath": {"path": "/etc"}}),
     "pysedna-manager": lambda spec: spec.update(serviceAccountName="pysedna-manager"),
     "hub/other": lambda spec: spec["volumes"][-1]["hostPath"].update(path=f"{NODE_CACHES}/other"),
-    "impostor:1": lambda spec: spec["initContainers"][0].update(image="impostor:1"),
+    "impostor": lambda spec: spec["initContainers"][0].update(command=["impostor"]),
     "/whole-cache": lambda spec: spec["containers"][0]["volumeMounts"].append(
         {"name": CACHE_VOLUME, "mountPath": "/whole-cache"}
     ),
@@ -70,3 +71,23 @@ def test_a_saved_template_that_is_nested_too_deeply_blocks_no_edit() -> None:
         fleet.annotate(REVISION, record["metadata"]["name"], TEMPLATE, '{"spec":' + "[" * 100_000)
     fleet.edit_site(0, image="worker:2")
     fleet.until(lambda: "worker:2" in str(fleet.workers()), 60)
+
+
+@pytest.mark.parametrize(
+    ("image", "restored"),
+    [("pysedna-downloader:9", DOWNLOADER_IMAGE), ("mirror:5000/loader:9", "mirror:5000/loader:9")],
+)
+def test_a_new_download_image_restarts_no_worker_and_a_rollback_uses_only_its_repository(
+    image: str, restored: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    fleet = Fleet(2)
+    fleet.edit_site(1, image="crash:1")
+    fleet.pass_time(60)
+    fleet.edit_site(0, image="crash:1")
+    fleet.until(lambda: "crash:1" in str(fleet.workers()))
+    rolled_back = fleet.workers()["edge-1"]
+    monkeypatch.setattr(world, "JobOptions", partial(world.JobOptions, downloader_image=image))
+    fleet.manager.restart()
+    fleet.pass_time(60)
+    assert (fleet.serving(), warnings(fleet), fleet.workers()["edge-1"]) == ({0: "v1", 1: "v1"}, [], rolled_back)
+    assert fleet.workers()["edge-0"]["spec"]["initContainers"][0]["image"] == restored
