@@ -11,6 +11,7 @@ import urllib3
 
 from informers import Client, InvalidError
 from pysedna import Context, Manager, Owns, TemporaryError
+from pysedna.controller import ALL_NAMESPACES
 from pysedna.controller.children.tracking import CONTROLLER, ChildId
 from pysedna.controller.diff.changes import Change, change_of
 from pysedna.controller.diff.recording import RecordedObject
@@ -71,7 +72,7 @@ def operator(version: Json, *, ready: bool) -> Callable[[Manager], object]:
         context.apply_children([child(JOB, "migrate", spec={"template": {"spec": pod}})], last)
 
     def owns(kind: tuple[str, str]) -> Owns:
-        return Owns(kind, replace=kind in (JOB, STATEFUL_SET), ready=lambda _: ready)
+        return Owns(kind, replace=kind in (JOB, STATEFUL_SET), ready=lambda _: ready, trusted_namespaces=ALL_NAMESPACES)
 
     return lambda manager: manager.reconciler(OWNER, reconcile, owns=[*map(owns, KINDS)])
 
