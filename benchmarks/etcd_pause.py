@@ -22,7 +22,8 @@ _AFTERMATH = 20  # seconds; longer than the Lease lasts
 def measure(setting: Setting, balancer: LoadBalancer) -> Figures:
     """Return how many lists the pause has caused, and whether the operator has lost its Lease."""
     cluster, count = setting.cluster, setting.size(NAMESPACES)
-    home, user = cluster.new_namespace(), cluster.add_user("leader", rules=[*RULES, _ELECTION])
+    home = cluster.new_namespace()
+    user = cluster.add_user(f"leader-{home}", rules=[*RULES, _ELECTION])
     leases = cluster.client.resource(_LEASE)
     key = leases.create({"metadata": {"namespace": home, "name": "leader"}}).key  # a free Lease is acquired at once
     options = [f"--lease-namespace={home}", "--lease-name=leader", *(f"--namespace=tenant-{n}" for n in range(count))]
