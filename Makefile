@@ -120,7 +120,7 @@ test-e2e: kube  ## install everything on a real node in QEMU, and run out of mem
 	PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --verbose --durations 20 --numprocesses 2 --dist loadgroup tests/e2e $(PYTEST_ARGS)
 
 # The etcd of `make kube` is too old for streamed lists, so Debian's is used where it can be downloaded.
-bench: $(VENV)/.installed-bench  ## compare with controller-runtime, kopf, cloudcoil and the official client, and write docs/internals/benchmarks.md; an hour
+bench: $(VENV)/.installed-bench  ## compare with controller-runtime, kopf, cloudcoil and the official client, and write docs/internals/benchmarks.md; 75 minutes
 	@test -n "$$KUBEBUILDER_ASSETS" || $(BIN)/pysedna install-kube >/dev/null
 	@TEST_ASSET_ETCD=$${TEST_ASSET_ETCD:-$$(bash .ci/newer-etcd)} $(BIN)/python benchmarks/run.py $(BENCH_ARGS)
 

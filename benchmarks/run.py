@@ -50,7 +50,7 @@ PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
 CHARTED = ("latency", "operators")
 
 INTRODUCTION = """
-`make bench` generates this page in about an hour, so do not edit the page by hand. The command installs the
+`make bench` generates this page in about 75 minutes, so do not edit the page by hand. The command installs the
 libraries that pysedna is compared with into `~/.cache/pysedna/benchmarks`, and saves the raw figures in
 `build/benchmarks`. To measure only some tables again, pass their names: `make bench BENCH_ARGS="latency lists"`. The
 name of a table is at the start of the last paragraph of its section. The other tables keep their figures and dates.
