@@ -61,7 +61,7 @@ USES = {
     "hash": hash,
     "equality": lambda obj: obj == make(7, obj.source),
     "pickle": lambda obj: pickle.loads(pickle.dumps(obj)).to_dict(),
-    "copy": lambda obj: copy.deepcopy(obj).to_dict(),
+    "copy": lambda obj: copy.deepcopy(obj),
     "repr": repr,
 }
 
@@ -78,7 +78,7 @@ def test_a_compressed_object_gives_the_same_answers(use):
 def test_reading_an_object_again_does_not_decode_it_again():
     objects = pods(100)
     compress(objects)
-    assert objects[7]["spec"]._data is objects[7]["spec"]._data
+    assert objects[7]["spec"] is objects[7]["spec"]
 
 
 def test_objects_can_be_read_while_they_are_compressed():

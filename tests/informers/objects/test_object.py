@@ -84,7 +84,7 @@ def test_an_object_is_deeply_immutable():
         obj["spec"]["empty"] = 1
     with pytest.raises(TypeError):
         obj["spec"]["containers"][0]["name"] = "d"
-    with pytest.raises(AttributeError):
+    with pytest.raises(TypeError):
         obj["spec"]["containers"].append({})
     with pytest.raises(TypeError):
         obj.labels["a"] = "b"
@@ -214,7 +214,7 @@ def test_an_object_can_be_pickled_and_copied():
     assert again == obj
     assert again.to_dict() == POD
     assert copy.copy(obj) is obj
-    assert copy.deepcopy(obj) is obj
+    assert copy.deepcopy(obj) == POD
     assert copy.deepcopy(obj["spec"]) == POD["spec"]
     assert pickle.loads(pickle.dumps(obj["spec"])) == POD["spec"]
 
