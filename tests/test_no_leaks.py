@@ -22,7 +22,6 @@ from typing import Any, Literal
 
 import msgspec
 import pytest
-from click.testing import CliRunner
 
 from informers import ApiError, Client, InformersError, Object, ObjectKey
 from informers.rest.decoder import ObjectDecoder
@@ -37,6 +36,7 @@ from pysedna.sedna.edge.identity import Credentials
 from pysedna.testing import FakeClient, self_signed
 from pysedna.testing.cluster import LocalCluster
 from tests.support.cluster import Cluster
+from tests.support.command_line import CliRunner
 from tests.support.managers import RunningManager
 from tests.support.ports import reserve_port
 from tests.support.waiting import eventually

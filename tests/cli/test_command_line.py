@@ -16,7 +16,6 @@ from typing import Any
 
 import click
 import pytest
-from click.testing import CliRunner
 
 from informers import Client, yaml
 from pysedna.cli import SECTIONS, cli
@@ -24,6 +23,7 @@ from pysedna.cli.sedna import plugins
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import JobOptions
 from pysedna.testing.cluster import LocalCluster
+from tests.support.command_line import CliRunner
 from tests.support.ports import reserve_port
 
 

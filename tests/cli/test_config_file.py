@@ -8,11 +8,11 @@ from typing import Any
 
 import click
 import pytest
-from click.testing import CliRunner
 
 from pysedna.cli.config_file import read
 from pysedna.cli.sedna import manager
 from pysedna.cli.sedna.edge_options import EdgeOptions
+from tests.support.command_line import CliRunner
 
 SEDNA = """\
 kubeConfig: ""

@@ -5,11 +5,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
 from informers import yaml
 from pysedna.cli import cli
 from pysedna.cli.operator.controller_module import ModuleLocation
+from tests.support.command_line import CliRunner
 
 MAIN = """
 from .kinds import CRD

@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
 from pysedna.cli import cli
 from pysedna.cli.common import Failure
@@ -14,6 +13,7 @@ from pysedna.controller import Manager
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge import HostPaths
 from pysedna.testing import FakeClient
+from tests.support.command_line import CliRunner
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from click.testing import CliRunner
 
 from informers import yaml
 from pysedna.cli import cli
@@ -16,6 +15,7 @@ from pysedna.cli.operator.controller_module import ModuleLocation
 from pysedna.cli.operator.manifests.objects import instances
 from pysedna.cli.operator.manifests.options import Options
 from pysedna.cli.operator.run import lease_name
+from tests.support.command_line import CliRunner
 
 PLAIN = """
 from pysedna.controller import CustomResource, Status, crd

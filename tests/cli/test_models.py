@@ -12,7 +12,6 @@ from types import ModuleType
 from typing import Any
 
 import pytest
-from click.testing import CliRunner
 from lightkube.models.core_v1 import PodTemplateSpec
 
 from informers import InvalidError, kind_of, to_json, yaml
@@ -22,6 +21,7 @@ from pysedna.cli import cli
 from pysedna.cli.operator.models.embedded import built_in_class
 from pysedna.controller import Context, CustomResource, crd
 from pysedna.testing import FakeClient, reconcile_once
+from tests.support.command_line import CliRunner
 from tests.support.releases import published_crds, published_examples
 
 CRD = yaml.load("""

@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from click.testing import CliRunner, Result
+from click.testing import Result
 
 from informers import Client, yaml
 from informers.errors import ForbiddenError
@@ -26,6 +26,7 @@ from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.api.common import MODEL
 from pysedna.testing import FakeClient
 from pysedna.testing.cluster import LocalCluster
+from tests.support.command_line import CliRunner
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "batch_inference"
 SOURCE = (EXAMPLE / "batch_inference.py").read_text()

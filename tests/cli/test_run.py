@@ -10,11 +10,11 @@ from typing import IO
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
 from informers import Client, Object
 from pysedna.cli import cli
 from pysedna.testing import FakeClient
+from tests.support.command_line import CliRunner
 
 PLAN, DEPLOYMENT = ("example.com/v1", "BackupPlan"), ("apps/v1", "Deployment")
 PYSEDNA = [sys.executable, "-m", "pysedna"]

@@ -5,9 +5,9 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
-from click.testing import CliRunner
 
 from pysedna.cli import cli
+from tests.support.command_line import CliRunner
 
 
 def run(*arguments: str) -> tuple[int, str]:

@@ -16,13 +16,13 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
 from pysedna.cli import cli
 from pysedna.testing import BinariesMissingError, InstallError, Settings, install_binaries
 from pysedna.testing.control_plane import download
 from pysedna.testing.control_plane.binaries import find_binaries
 from pysedna.testing.control_plane.download import PACKAGES, Package
+from tests.support.command_line import CliRunner
 
 pytestmark = pytest.mark.kube  # `make kube` installs py-rattler
 

@@ -15,7 +15,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from click.testing import CliRunner
 
 from informers import yaml
 from pysedna.cli import cli
@@ -23,6 +22,7 @@ from pysedna.testing import FakeClient
 from qrm import QrmError
 from qrm.demo.sandbox import MIB, Sandbox, annotations_for
 from qrm.pods import Pod
+from tests.support.command_line import CliRunner
 
 ROOT = Path(__file__).parents[2]
 

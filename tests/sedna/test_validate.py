@@ -7,12 +7,12 @@ from pathlib import Path
 from string import Template
 
 import pytest
-from click.testing import CliRunner
 
 from pysedna.cli import cli
 from pysedna.sedna.api import crds
 from pysedna.sedna.validate import Validator
 from tests.sedna.jobs.kinds import JOB_KINDS
+from tests.support.command_line import CliRunner
 
 ROOT = Path(__file__).parents[2]
 JOB = """\

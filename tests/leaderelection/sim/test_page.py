@@ -7,12 +7,12 @@ from fractions import Fraction
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
 from leaderelection.sim import SimConfig, Simulation
 from leaderelection.sim.scenario import Fault, Scenario
 from pysedna.cli import cli
 from tests.support.browser import Browser
+from tests.support.command_line import CliRunner
 
 CUT = Scenario(SimConfig(), (Fraction(1), Fraction(1)), (Fault("cut", "c1", 6, 32),))
 

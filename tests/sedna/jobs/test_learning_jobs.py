@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from click.testing import CliRunner
 
 from informers import Lister, Object, ObjectKey
 from informers.errors import ForbiddenError
@@ -21,6 +20,7 @@ from pysedna.sedna.jobs.learning.workers import input_at
 from pysedna.sedna.jobs.lifelong_learning import LIFELONG_LEARNING
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.learning_scene import LearningScene, NewScene
+from tests.support.command_line import CliRunner
 
 SAMPLES = "SEDNA_SAMPLES"  # names a folder with the samples that Sedna publishes
 KINDS = ["IncrementalLearningJob", "LifelongLearningJob"]

@@ -7,7 +7,6 @@ from typing import Any
 from unittest.mock import Mock
 
 import pytest
-from click.testing import CliRunner
 
 from informers.errors import ForbiddenError
 from pysedna.cli import cli
@@ -19,6 +18,7 @@ from pysedna.sedna.status.snapshot import Snapshot
 from pysedna.testing import FakeClient
 from tests.sedna.status.fleets import Fleet
 from tests.sedna.status.status_scenes import IL, NOW, ago, condition, job, node
+from tests.support.command_line import CliRunner
 
 STALE = {"holderIdentity": "gone", "renewTime": "2020-01-01T00:00:00.000000Z", "leaseDurationSeconds": 15}
 

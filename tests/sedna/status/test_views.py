@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
-from click.testing import CliRunner
 
 from informers import Client
 from pysedna.cli import cli
@@ -26,6 +25,7 @@ from pysedna.sedna.status.manager_view import ManagerView, add_status_page
 from pysedna.testing import FakeClient
 from pysedna.testing.cluster import LocalCluster
 from tests.sedna.status.fleets import Fleet
+from tests.support.command_line import CliRunner
 from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
 

@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from click.testing import CliRunner
 
 from informers import yaml
 from informers.errors import ApiError, InternalError
@@ -25,6 +24,7 @@ from qrm.ceilings import Ceilings
 from qrm.qos import ENHANCEMENT_KEY
 from qrm.webhook import Rules
 from tests.support.api import Api
+from tests.support.command_line import CliRunner
 from tests.support.objects import pod
 
 CONFIGURATIONS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pytest
-from click.testing import CliRunner
 
 from pysedna.cli import cli
+from tests.support.command_line import CliRunner
 
 
 @pytest.mark.parametrize(
