@@ -1,19 +1,21 @@
 """Maps the model classes of the official Kubernetes client to their kinds, and creates instances of these classes.
 
 Since release 37 of the official client, its models are pydantic classes. In earlier releases, they are generated
-classes with an `openapi_types` table.
+classes with an `openapi_types` table. The async clients have their own copies of the classes.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from importlib import import_module
 from typing import Any, TypeVar
 
 import msgspec
 
 S = TypeVar("S")
 
+_PACKAGES = ("kubernetes.client", "kubernetes.aio.client", "kubernetes_asyncio.client")
 # The class name of a model contains the version and the kind, as in "V1Pod". If two API groups would have the same
 # class name, the name also starts with the group, as in "EventsV1Event".
 _NAME = re.compile(r"([A-Za-z]*?)(V\d+(?:(?:alpha|beta)\d+)?)(\w+)")
@@ -55,6 +57,11 @@ _KINDS_BY_GROUP = {
 }
 
 
+def client_package(cls: type) -> str | None:
+    """Return the package of the Kubernetes client that defines a model class, or None for any other class."""
+    return next((package for package in _PACKAGES if cls.__module__.startswith(f"{package}.")), None)
+
+
 def official_kind(name: str) -> tuple[str, str] | None:
     """Return (api_version, kind) for the name of a model, such as "EventsV1Event", or None if the kind is unknown."""
     if name == "V1Eviction":  # lifecycle.k8s.io also has an Eviction, and only the version tells the two apart
@@ -87,15 +94,10 @@ class _Response:
 
 
 def _deserialize(cls: type[S], data: dict[str, Any]) -> S:
-    """Create an instance of a model class of an official client older than release 37.
-
-    These classes cannot deserialize themselves, so this function uses the `ApiClient` of the installed release.
-    """
-    from kubernetes.client import ApiClient, Configuration
-
-    api_client: Any = ApiClient(Configuration())
-    try:
-        model: S = api_client.deserialize(_Response(msgspec.json.encode(data)), cls)
-        return model
-    finally:
-        api_client.close()
+    """Create an instance of a model class that cannot deserialize itself, with the `ApiClient` of the same package."""
+    package = import_module(next(filter(None, map(client_package, cls.__mro__)), _PACKAGES[0]))
+    # Skip the constructor, which creates a connection pool, and in an async client needs a running event loop.
+    api_client = object.__new__(package.ApiClient)
+    api_client.configuration = package.Configuration()
+    model: S = api_client.deserialize(_Response(msgspec.json.encode(data)), cls)
+    return model

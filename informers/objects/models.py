@@ -19,10 +19,10 @@ import msgspec
 from informers.errors import MalformedObjectError
 from informers.key import Model
 from informers.kinds import GroupVersionKind
-from informers.objects.client_models import official_kind
+from informers.objects.client_models import client_package, official_kind
 from informers.objects.object import Object
 from informers.objects.timestamps import format_micro_time, parse_micro_time
-from informers.objects.views import plain
+from informers.objects.views import ListView, MappingView, plain
 from informers.redaction import brief_repr
 from informers.support.arguments import checked, expect
 from workqueue.arguments import Rule
@@ -99,7 +99,7 @@ def _declared_kind(cls: type[Any]) -> tuple[str, str] | None:
         kind = getattr(cls, "kind", None)
         return api_version, kind if isinstance(kind, str) else cls.__name__
     for base in cls.__mro__:
-        if base.__module__.startswith("kubernetes.client.") and "kind" in getattr(base, "attribute_map", ()):
+        if client_package(base) and "kind" in getattr(base, "attribute_map", ()):
             return official_kind(base.__name__)
         if base.__module__.startswith("lightkube.models.") and (set_kind := vars(base).get("__post_init__")):
             # lightkube sets apiVersion and kind in `__post_init__`. Call that method on a dummy object, because
@@ -234,6 +234,8 @@ encode_model = msgspec.json.Encoder(enc_hook=_encode_foreign).encode
 
 def _omit_none(value: Any, data: Any) -> None:
     """Remove from `data` the fields that are None in a struct or dataclass. `data` is the decoded JSON of `value`."""
+    if isinstance(value, MappingView | ListView):  # a view contains no models
+        return
     if isinstance(data, list) and isinstance(value, list | tuple):
         for item, encoded in zip(value, data, strict=True):
             _omit_none(item, encoded)

@@ -10,7 +10,7 @@ import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self, TypedDict, Unpack, overload
+from typing import Any, Self, TypedDict, Unpack, overload
 
 from informers.errors import BadRequestError, CommandError, InternalError, NotFoundError
 from informers.key import KeyLike, as_key
@@ -30,10 +30,6 @@ from informers.transport.official import ApiClientSource
 from informers.transport.transport import RequestTrace, Transport
 from workqueue.arguments import not_coroutine
 from workqueue.clock import validate_seconds, validate_time_limit
-
-if TYPE_CHECKING:
-    from kubernetes.client import ApiClient
-
 
 OnRequest = Callable[[RequestTrace], None]
 
@@ -159,24 +155,24 @@ class Client:
 
     @classmethod
     @checked
-    def from_api_client(cls, api_client: ApiClient, **options: Unpack[ClientOptions]) -> Self:
-        """Create a client from the configuration of an official Kubernetes client, which is not modified.
+    def from_api_client(cls, api_client: Any, **options: Unpack[ClientOptions]) -> Self:
+        """Create a client with the server and the credentials of the Kubernetes client that your program already has.
 
-        The new client opens its own connections. It rereads the certificate files, but no other settings, because
-        `api_client` does not say which file they came from. To refresh the token, the new client calls the refresh hook
-        in ``api_client.configuration``.
+        The new client opens its own connections. Before each request, it calls the ``refresh_api_key_hook`` of
+        `api_client`, and reads the current token and default headers. If that hook is async, call this method in a
+        coroutine: the hook then runs on the same event loop.
 
         When the official client loads a kubeconfig, it discards the namespace and the impersonation fields (``as`` and
         so on). The requests of the new client therefore run with the permissions of the authenticated user. To
         impersonate another user, use `from_kubeconfig` or pass `impersonate`.
 
-        :param api_client: a ``kubernetes.client.ApiClient``
+        :param api_client: the ``ApiClient`` of ``kubernetes`` 26 or newer, ``kubernetes.aio`` or ``kubernetes_asyncio``
         :param options: see `from_kubeconfig`
         :raises ConfigError: the configuration of `api_client` cannot be used
         """
-        # Check `api_client` by hand. The `checked` decorator cannot evaluate its annotation, because `ApiClient` is
-        # imported only for type checkers.
-        expect(hasattr(api_client, "configuration"), "api_client", "a kubernetes.client.ApiClient", api_client)
+        is_api_client = hasattr(api_client, "configuration") and hasattr(api_client, "default_headers")
+        expect(is_api_client, "api_client", "an ApiClient, such as CoreV1Api().api_client", api_client)
+        options.setdefault("user_agent", api_client.default_headers.get("User-Agent"))
         return cls._from_source(ApiClientSource(api_client), **options)
 
     @classmethod

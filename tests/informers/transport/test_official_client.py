@@ -12,7 +12,9 @@ from informers import Client, ConfigError, TlsError, UnauthorizedError
 
 
 def from_official(**settings):
-    configuration = Configuration(api_key={"BearerToken": "Bearer official"})
+    configuration = Configuration(
+        "https://api.invalid", dict.fromkeys(["BearerToken", "authorization"], "Bearer official")
+    )
     for name, value in {"proxy": None, "no_proxy": None, **settings}.items():
         setattr(configuration, name, value)
     with ApiClient() as official:
