@@ -16,7 +16,7 @@ from abc import ABCMeta
 from collections.abc import Iterator, KeysView, Mapping, Sequence
 from itertools import groupby
 from operator import attrgetter
-from typing import Any, TypeVar, get_origin
+from typing import Any, SupportsIndex, TypeVar, get_origin
 
 import msgspec
 from msgspec.structs import force_setattr
@@ -26,7 +26,7 @@ from informers.key import ObjectKey
 from informers.objects.client_models import model_builder
 from informers.objects.codec import Codec, is_json
 from informers.objects.source import FieldCache, ObjectSource, decode_fields
-from informers.objects.views import MappingView, plain, thaw, view
+from informers.objects.views import MappingView, check_pickle_protocol, plain, thaw, view
 from informers.redaction import brief_repr, redact_secret_message
 from informers.support.arguments import expect
 
@@ -67,12 +67,12 @@ class _ObjectMeta(msgspec.StructMeta, ABCMeta):
 class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=True, gc=False, eq=False):
     """An immutable Kubernetes object: a read-only mapping of its fields. Can be shared between threads.
 
-    ``obj["spec"]`` decodes the spec and returns it as a read-only view (see `views`). Decoded fields are kept in a
-    bounded cache. `to_dict` and `decode` always return new values.
+    ``obj["spec"]`` decodes the spec and returns it as a read-only dict (see `MappingView`). Decoded fields are kept in
+    a bounded cache. `to_dict`, `decode` and ``copy.deepcopy`` return new values that can be changed.
 
-    An object is equal to any mapping with the same content. Objects can be hashed, pickled and copied. A property
-    raises MalformedObjectError if its field does not have the type that the Kubernetes API defines. The error message
-    names the object.
+    An object is equal to any mapping with the same content. Objects can be hashed and pickled. A property raises
+    MalformedObjectError if its field does not have the type that the Kubernetes API defines. The error message names
+    the object.
 
     >>> pod = Object.from_dict({"metadata": {"name": "a"}, "spec": {"nodeName": "edge-1"}})
     >>> draft = pod.to_dict()
@@ -158,14 +158,20 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
             raise MalformedObjectError(f"{self!r}: {error}") from error
 
     def __getitem__(self, key: str) -> Any:
-        try:
-            fields = self.source.cache.fields(self._data, self.source.codec)
-            if key not in fields:
-                return self.source.defaults()[key]
-            if type(value := fields[key]) is msgspec.Raw:
-                value = fields[key] = view(_decode_any(value))
-        except BROKEN as error:
-            raise MalformedObjectError(f"{self!r}: {key}: {error}") from error
+        fields = self._fields()
+        if key not in fields:
+            return self.source.defaults()[key]
+        if type(value := fields[key]) is not MappingView:
+            value = fields[key] = view(self._decoded(fields, key))
+        return value
+
+    def _decoded(self, fields: dict[str, Any], key: str) -> Any:
+        """Return the value of a field. The value is shared and might not be read-only yet, so users must not get it."""
+        if type(value := fields[key]) is msgspec.Raw:
+            try:
+                value = fields[key] = _decode_any(value)
+            except BROKEN as error:
+                raise MalformedObjectError(f"{self!r}: {key}: {error}") from error
         return value
 
     def _names(self) -> dict[str, Any]:
@@ -226,10 +232,11 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     def __copy__(self) -> Object:
         return self
 
-    def __deepcopy__(self, memo: dict[int, Any]) -> Object:
-        return self
+    def __deepcopy__(self, memo: dict[int, Any]) -> dict[str, Any]:
+        return self.to_dict()
 
-    def __reduce__(self) -> tuple[Any, ...]:
+    def __reduce_ex__(self, protocol: SupportsIndex) -> tuple[Any, ...]:
+        check_pickle_protocol(protocol)
         return (_restore, (self.raw, self.source.api_version, self.source.kind))
 
     # --- whole values
@@ -334,9 +341,9 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         return metadata
 
     def _of_metadata(self, name: str, expected: type[S]) -> S | None:
-        """Return a metadata field as plain data. The value is not copied, so it is shared with other readers."""
-        value = self["metadata"]._data.get(name)
-        if value is None or type(value) is expected:
+        """Return a metadata field, without the cost of making all metadata read-only. See `_decoded`."""
+        value = self._decoded(self._fields(), "metadata").get(name)
+        if value is None or (isinstance(value, expected) and not isinstance(value, bool)):
             return value
         raise MalformedObjectError(f"{self!r}: metadata.{name} has the wrong type: {brief_repr(value)}")
 
@@ -348,12 +355,14 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     @property
     def labels(self) -> MappingView[str]:
         """The labels, as a read-only view; empty if there are none."""
-        return MappingView(self._of_metadata("labels", dict) or {})
+        labels: MappingView[str] = view(self._of_metadata("labels", dict) or {})
+        return labels
 
     @property
     def annotations(self) -> MappingView[str]:
         """The annotations, as a read-only view; empty if there are none."""
-        return MappingView(self._of_metadata("annotations", dict) or {})
+        annotations: MappingView[str] = view(self._of_metadata("annotations", dict) or {})
+        return annotations
 
     @property
     def finalizers(self) -> Sequence[str]:

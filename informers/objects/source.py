@@ -45,7 +45,7 @@ class FieldCache:
         """Return the top-level fields of an object. Fields that have not been accessed yet are `msgspec.Raw` values.
 
         `data` is the JSON of the object, either plain or compressed with `codec`. The returned dict is shared with
-        other callers. The only change that a caller may make is to replace a `msgspec.Raw` with its decoded value.
+        other callers. The only change that a caller may make is to replace a value with its decoded or read-only form.
         """
         try:
             return self._entries[id(data)][0]

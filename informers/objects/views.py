@@ -1,14 +1,17 @@
-"""`MappingView` and `ListView`: read-only views of decoded JSON, returned by `Object` instead of dicts and lists.
+"""`MappingView` and `ListView`: the read-only dicts and lists inside an `Object`.
 
-A cached object is shared by all its readers, so it must not change. A view wraps the decoded dict or list without
-copying it, and wraps nested values when they are accessed. Views are equal to plain dicts and lists with the same
-content; `thaw` returns a plain copy that can be changed.
+A cached object is shared by all its readers, so it must not change. The views are subclasses of `dict` and `list`,
+because `json`, pydantic and many other libraries accept nothing else. Such a library may read a dict directly from C,
+without calling our methods. So a view cannot protect nested values when they are read: all nested values are views too.
+
+A method that would change a view raises TypeError. A copy consists of plain dicts and lists.
 """
 
 from __future__ import annotations
 
-from collections.abc import ItemsView, Iterator, KeysView, Mapping, Sequence
-from typing import Any, TypeVar, overload
+import operator
+from collections.abc import Mapping, Sequence
+from typing import Any, NoReturn, SupportsIndex, TypeVar
 
 Json = dict[str, Any]
 """A decoded JSON object."""
@@ -17,18 +20,22 @@ JsonView = Mapping[str, Any]
 
 V = TypeVar("V")
 
+_set_field: Any = dict.__setitem__
+_set_item: Any = list.__setitem__
+
 
 def view(value: Any) -> Any:
-    """Wrap a decoded dict or list in a view, and return any other value unchanged.
-
-    The view does not copy `value`, so afterwards the caller must access `value` only through the view.
-    """
-    kind = type(value)
-    if kind is dict:
-        return MappingView(value)
-    if kind is list:
-        return ListView(value)
-    return value
+    """Return a read-only deep copy of a decoded dict or list. Return a view or any other value unchanged."""
+    if type(value) is not dict and type(value) is not list:
+        return value
+    views: list[Any] = [MappingView(value) if type(value) is dict else ListView(value)]
+    for parent in views:  # the list grows during the loop; recursion would fail on deeply nested JSON
+        is_dict = type(parent) is MappingView
+        for key, item in parent.items() if is_dict else enumerate(parent):
+            if type(item) is dict or type(item) is list:
+                views.append(MappingView(item) if type(item) is dict else ListView(item))
+                (_set_field if is_dict else _set_item)(parent, key, views[-1])
+    return views[0]
 
 
 def thaw(value: Any) -> Any:
@@ -38,163 +45,89 @@ def thaw(value: Any) -> Any:
     """
     if isinstance(value, Mapping):
         return {key: thaw(item) for key, item in value.items()}
-    if isinstance(value, list | tuple | ListView):
+    if isinstance(value, list | tuple):
         return [thaw(item) for item in value]
     return value
 
 
 def plain(value: Any) -> Any:
-    """Convert a view or another mapping to plain data. JSON encoders call this hook for types that they do not know."""
-    if isinstance(value, MappingView | ListView):
-        return value._data  # not copied, because the encoder only reads it
+    """Convert a mapping to a dict. JSON encoders call this hook for types that they do not know."""
     if isinstance(value, Mapping):
         return dict(value)
     raise TypeError(f"cannot encode {type(value).__name__} as JSON")
 
 
-class MappingView(Mapping[str, V]):
-    """A read-only view of a decoded JSON object. Equal to any mapping with the same content; not hashable.
+def check_pickle_protocol(protocol: SupportsIndex) -> None:
+    """Raise TypeError for the pickle protocols of Python 2.
 
-    :param data: the dict to wrap. It is not copied, so it must not change afterwards
+    ``yaml.dump`` uses protocol 2 for every class that it does not know. Without this check, ``yaml.dump`` would succeed
+    and write Python tags instead of a manifest.
     """
+    if operator.index(protocol) <= 2:
+        raise TypeError("yaml.dump and pickle protocols below 3 need plain data: pass informers.thaw(value) instead")
 
-    __slots__ = ("_data",)
-    __hash__ = None  # type: ignore[assignment]
 
-    def __init__(self, data: dict[str, Any]) -> None:
-        self._data = data
+def _reject_change(*arguments: Any, **keywords: Any) -> NoReturn:
+    raise TypeError("the fields of an Object are read-only: change a copy from copy.deepcopy(value) instead")
 
-    def __getitem__(self, key: str) -> V:
-        value = self._data[key]
-        kind = type(value)
-        return value if kind is str else view(value)  # type: ignore[no-any-return]
 
-    def get(self, key: str, default: Any = None) -> Any:
-        """Return the value of a field. Objects and arrays are returned as views.
+class _View:
+    """Copying and pickling, which are the same for both views."""
 
-        :param key: the name of the field
-        :param default: returned if the field is missing
-        """
-        if key not in self._data:
-            return default
-        value = self._data[key]
-        return value if type(value) is str else view(value)
+    __slots__ = ()
 
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._data)
+    def copy(self) -> Any:
+        """Return a plain deep copy that can be changed."""
+        return thaw(self)
 
-    def __reversed__(self) -> Iterator[str]:
-        return reversed(self._data)
+    __copy__ = copy
 
-    def __len__(self) -> int:
-        return len(self._data)
+    def __deepcopy__(self, memo: dict[int, Any]) -> Any:
+        return thaw(self)
 
-    def __contains__(self, key: object) -> bool:
-        return key in self._data
+    def __reduce_ex__(self, protocol: SupportsIndex) -> tuple[Any, ...]:
+        check_pickle_protocol(protocol)
+        data = thaw(self)
+        return (type(data), (data,))
 
-    def keys(self) -> KeysView[str]:
-        """Return the names of the fields, like `dict.keys`."""
-        return self._data.keys()
 
-    def items(self) -> ItemsView[str, V]:
-        """Return the (name, value) pairs, like `dict.items`. Objects and arrays are returned as views."""
-        return ItemsView(self)
+class MappingView(_View, dict[str, V]):
+    """A read-only dict, whose nested dicts and lists are read-only too. An attempt to change it raises TypeError."""
 
-    def __eq__(self, other: object) -> bool:
-        if isinstance(other, MappingView):
-            return self._data == other._data
-        return self._data == dict(other) if isinstance(other, Mapping) else NotImplemented
+    __slots__ = ()
+    __setitem__ = __delitem__ = clear = pop = popitem = setdefault = update = _reject_change
 
-    def __or__(self, other: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the union of both mappings as a new dict of plain data."""
-        if not isinstance(other, Mapping):
-            return NotImplemented
-        return {**self.to_dict(), **thaw(other)}
+    def __or__(self, other: Mapping[str, Any]) -> Json:  # type: ignore[override]
+        return {**thaw(self), **thaw(other)} if isinstance(other, Mapping) else NotImplemented
 
-    def __ror__(self, other: Mapping[str, Any]) -> dict[str, Any]:
-        if not isinstance(other, Mapping):
-            return NotImplemented
-        return {**thaw(other), **self.to_dict()}
+    def __ror__(self, other: Mapping[str, Any]) -> Json:  # type: ignore[override]
+        return {**thaw(other), **thaw(self)} if isinstance(other, Mapping) else NotImplemented
 
-    def __repr__(self) -> str:
-        return repr(self._data)
+    def __ior__(self, other: Any) -> Json:  # type: ignore[override]
+        return self | dict(other)  # as with a frozenset, the variable gets a new value
 
-    def __copy__(self) -> MappingView[V]:
-        return self
-
-    def __deepcopy__(self, memo: dict[int, Any]) -> dict[str, Any]:
-        copied: dict[str, Any] = thaw(self)
-        return copied
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return (MappingView, (self._data,))
-
-    def to_dict(self) -> dict[str, Any]:
-        """Return a plain copy that can be changed."""
-        copied: dict[str, Any] = thaw(self)
+    def to_dict(self) -> Json:
+        """Return a plain deep copy that can be changed, like `Object.to_dict`."""
+        copied: Json = thaw(self)
         return copied
 
 
-class ListView(Sequence[Any]):
-    """A read-only view of a decoded JSON array. Equal to a list with the same content; not hashable.
+class ListView(_View, list[Any]):
+    """A read-only list, whose nested dicts and lists are read-only too. An attempt to change it raises TypeError."""
 
-    :param data: the list to wrap. It is not copied, so it must not change afterwards
-    """
-
-    __slots__ = ("_data",)
-    __hash__ = None  # type: ignore[assignment]
-
-    def __init__(self, data: list[Any]) -> None:
-        self._data = data
-
-    @overload
-    def __getitem__(self, index: int) -> Any: ...
-    @overload
-    def __getitem__(self, index: slice) -> ListView: ...
-    def __getitem__(self, index: int | slice) -> Any:
-        return view(self._data[index])
-
-    def __iter__(self) -> Iterator[Any]:
-        return map(view, self._data)
-
-    def __len__(self) -> int:
-        return len(self._data)
-
-    def __contains__(self, item: object) -> bool:
-        return any(view(own) == item for own in self._data)
-
-    def __eq__(self, other: object) -> bool:
-        if isinstance(other, ListView):
-            return self._data == other._data
-        if isinstance(other, list):
-            return self._data == other
-        return NotImplemented
+    __slots__ = ()
+    __setitem__ = __delitem__ = __imul__ = _reject_change
+    append = clear = extend = insert = pop = remove = reverse = sort = _reject_change
 
     def __add__(self, other: Sequence[Any]) -> list[Any]:
-        """Return the concatenation as a new list of plain data."""
-        if not isinstance(other, list | tuple | ListView):
-            return NotImplemented
-        return [*self.to_list(), *map(thaw, other)]
+        return [*thaw(self), *thaw(other)] if isinstance(other, list | tuple) else NotImplemented
 
-    def __radd__(self, other: Sequence[Any]) -> list[Any]:
-        if not isinstance(other, list | tuple | ListView):
-            return NotImplemented
-        return [*map(thaw, other), *self.to_list()]
+    def __iadd__(self, other: Any) -> list[Any]:  # type: ignore[override]
+        return self + list(other)  # as with a tuple, the variable gets a new value
 
-    def __repr__(self) -> str:
-        return repr(self._data)
-
-    def __copy__(self) -> ListView:
-        return self
-
-    def __deepcopy__(self, memo: dict[int, Any]) -> list[Any]:
-        copied: list[Any] = thaw(self)
-        return copied
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return (ListView, (self._data,))
+    # There is no `__radd__`. For ``items += view``, Python would call that method instead of extending `items`.
 
     def to_list(self) -> list[Any]:
-        """Return a plain copy that can be changed."""
+        """Return a plain deep copy that can be changed."""
         copied: list[Any] = thaw(self)
         return copied

@@ -16,6 +16,7 @@ from informers import (
     AlreadyExistsError,
     ConflictError,
     GroupVersionKind,
+    MappingView,
     NotFoundError,
     Object,
     ObjectKey,
@@ -73,7 +74,7 @@ def set_controller_reference(child: ObjectLike, owner: ObjectLike, *, adopt: boo
     """
     owner = as_object(owner, "owner")
     if isinstance(child, Mapping):
-        is_editable = isinstance(child.get("metadata"), dict) and not isinstance(child, Object)
+        is_editable = isinstance(metadata := child.get("metadata"), dict) and not isinstance(metadata, MappingView)
         expect(is_editable, "child", "a model, or a dict with metadata such as obj.to_dict()", child)
         _set_controller(child, owner, adopt=adopt)
         return

@@ -2,13 +2,22 @@
 
 import copy
 import json
+import operator
 import pickle
+from contextlib import suppress
+from functools import partial
 from itertools import product
 from types import MappingProxyType
+from typing import Any
 
+import msgspec
+import pydantic
 import pytest
+import yaml
+from fastapi.encoders import jsonable_encoder
 from hypothesis import example, given
 from hypothesis import strategies as st
+from kubernetes.client import ApiClient
 
 from informers import Object, thaw
 from informers.objects.views import view
@@ -114,3 +123,75 @@ def test_a_list_view_cannot_be_concatenated_with_a_single_item(other) -> None:
     for left, right in [(items, other), (other, items)]:
         with pytest.raises(TypeError):
             left + right
+
+
+def containers(value):
+    """Return all dicts and lists in `value`. Like a library that is written in C, bypass the methods of subclasses."""
+    if not isinstance(value, dict | list):
+        return []
+    items = dict.values(value) if isinstance(value, dict) else list.__iter__(value)
+    return [value, *(each for item in items for each in containers(item))]
+
+
+METHODS = sorted({*vars(dict), *vars(list)} - {"__init__"})
+ARGUMENTS = [(), (0,), (2,), ("a",), (0, "new"), ("new", 1), ([("new", 1)],), ({"new": 1},), (slice(None),)]
+COPIES = [
+    dict,
+    list,
+    copy.copy,
+    copy.deepcopy,
+    pydantic.TypeAdapter(dict | list).validate_python,
+    partial(msgspec.convert, type=dict | list),
+]
+
+
+@given(values, st.booleans())
+@example({"a": [2, 0, 1], "b": [{"a": []}]}, True)
+def test_no_operation_on_a_field_or_a_copy_changes_the_object(spec, labels_first):
+    data = {"metadata": {"name": "a", "labels": {"a": "b"}}, "spec": spec}
+    obj = Object.from_dict(data)
+    operations = [*COPIES, *(operator.methodcaller(name, *each) for name, each in product(METHODS, ARGUMENTS))]
+    for field in containers([obj.labels, *obj.values()] if labels_first else [*obj.values(), obj.labels])[1:]:
+        for operation in operations:
+            with suppress(TypeError, LookupError, ValueError, AttributeError, msgspec.MsgspecError):
+                for result in containers(operation(field)):
+                    with suppress(TypeError):
+                        result.clear()
+        assert dict(obj) == data
+
+
+@given(documents)
+def test_a_deep_copy_can_be_edited_at_every_depth(data):
+    for form in read_only(data):
+        assert [*map(type, containers(copy.deepcopy(form)))].count(dict) == [*map(type, containers(data))].count(dict)
+
+
+@pytest.mark.parametrize(
+    "encode",
+    [
+        json.dumps,
+        partial(json.dumps, indent=1),
+        msgspec.json.encode,
+        pydantic.TypeAdapter(Any).dump_json,
+        jsonable_encoder,
+        object.__new__(ApiClient).sanitize_for_serialization,
+    ],
+    ids=["json", "indented json", "msgspec", "pydantic", "FastAPI", "official client"],
+)
+def test_other_libraries_encode_a_field_like_plain_data(encode):
+    status = {"addresses": [{"type": "InternalIP", "address": "10.0.0.7"}]}
+    field = Object.from_dict({"metadata": {}, "status": status})["status"]
+    assert (encode(field), encode(field["addresses"])) == (encode(status), encode(status["addresses"]))
+
+
+@pytest.mark.parametrize("dump", [yaml.dump, yaml.safe_dump])
+def test_pyyaml_fails_instead_of_writing_python_tags(dump):
+    for form in [*read_only(STORED), *read_only([1])]:
+        with pytest.raises((TypeError, yaml.YAMLError)):
+            dump(form)
+
+
+def test_adding_a_field_to_a_list_extends_that_list_in_place():
+    items = same = [1]
+    items += view([2])
+    assert same == [1, 2]
