@@ -3,7 +3,7 @@
 `LeaderElector` runs a function, called the worker, while its process is the leader. `Config` holds the durations of the
 election, and computes how much time they leave between one leader and the next. `LeaseLock` stores the identity of the
 leader in a Lease, in the same format as client-go. The rules of the election are in `leaderelection.core`, which does
-no I/O and starts no threads.
+no I/O and starts no threads. In an asyncio program, `lead` runs a coroutine as the worker.
 With a `ShardElector`, all replicas work at the same time, each on its own share of the object keys ("namespace/name").
 
 .. code-block:: python
@@ -28,6 +28,7 @@ from leaderelection.hiding import check_not_hidden
 
 check_not_hidden("workqueue", "informers")
 
+from leaderelection.aio import lead
 from leaderelection.caches import Cache
 from leaderelection.config import Config
 from leaderelection.core import FencingToken, Patch, Record, Version
@@ -87,4 +88,5 @@ __all__ = [
     "WorkerStuck",
     "bucket_of",
     "fenced_update",
+    "lead",
 ]
