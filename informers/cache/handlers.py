@@ -10,6 +10,7 @@ get a `Registration`.
 from __future__ import annotations
 
 import logging
+import math
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -36,6 +37,7 @@ Without this limit, two handlers that remove each other at the same time would w
 # events if the handler has a low `max_pending`, the queue length above which events of the same object are merged. The
 # reason is that an event cannot be merged once it has been taken from the queue.
 _CHUNK = 64
+_WARNING_INTERVAL = 60.0  # seconds between two warnings about the objects that a handler has missed
 
 
 OnAdd = Callable[[Object, bool], object]
@@ -219,7 +221,9 @@ class Delivery:
         self._handler = handler
         self._clock = clock
         self._condition = threading.Condition()
+        self._max_pending = max_pending
         self._pending = Pending(max_pending)
+        self._warn_at = -math.inf
         self._chunk = _CHUNK if max_pending is None else max(1, min(_CHUNK, max_pending // 16))
         self._thread: threading.Thread | None = None
         self._in_flight = 0
@@ -271,11 +275,20 @@ class Delivery:
         :param batch: the events; the same batch is shared with the informer's other handlers
         """
         with self._condition:
-            if not self._stop_reason:
-                coalesced = self._pending.coalesced
-                self._pending.extend(batch)
-                self._has_gap |= self._pending.coalesced != coalesced
-                self._condition.notify_all()
+            if self._stop_reason:
+                return
+            coalesced, missed = self._pending.coalesced, self._pending.missed
+            self._pending.extend(batch)
+            self._has_gap |= self._pending.coalesced != coalesced
+            self._condition.notify_all()
+        if self._pending.missed != missed and self._handler.on_gap is None and self._clock.now() >= self._warn_at:
+            self._warn_at = self._clock.now() + _WARNING_INTERVAL
+            _log.warning(
+                "handler %s is more than max_pending=%d events behind, and misses objects that are created and deleted "
+                "meanwhile; to get every event, pass a larger max_pending or None to add_event_handler",
+                self.name,
+                self._max_pending,
+            )
 
     def wake(self) -> None:
         """Make the callers of `wait_for_sync` check the informer again."""

@@ -5,8 +5,10 @@ from __future__ import annotations
 import pytest
 
 from informers import Event, EventType, Reason
-from informers.cache.handlers import EventHandler
+from informers.cache.handlers import Delivery, EventHandler
+from informers.cache.pending_events import Batch
 from tests.informers.events import pod
+from workqueue.testing import FakeClock
 
 ADD, UPDATE, DELETE = EventType.ADD, EventType.UPDATE, EventType.DELETE
 
@@ -90,3 +92,19 @@ def test_a_handler_is_named_after_its_functions():
         "test_a_handler_is_named_after_its_functions.Queue,test_a_handler_is_named_after_its_functions.on_add"
     )
     assert EventHandler().name == ""
+
+
+@pytest.mark.parametrize(
+    ("second", "max_pending", "on_gap", "warnings"),
+    [(DELETE, 1, None, 2), (DELETE, None, None, 0), (DELETE, 1, print, 0), (UPDATE, 1, None, 0)],
+    ids=["missed objects", "no limit", "the handler is told", "only states are missed"],
+)
+def test_missed_objects_cause_one_warning_per_minute(second, max_pending, on_gap, warnings, caplog):
+    clock, handler = FakeClock(), EventHandler(on_event=print, on_gap=on_gap)
+    delivery = Delivery(handler, name="slow", resync=0, max_pending=max_pending, clock=clock)
+    for name in "abcd":
+        obj = pod(name, "1")
+        then = Event(second, obj, None if second is DELETE else obj, Reason.WATCH)
+        delivery.offer(Batch([Event(ADD, None, obj, Reason.WATCH), then]))
+        clock.advance(30)
+    assert caplog.text.count("handler slow is more than max_pending=1 events behind") == warnings
