@@ -142,6 +142,8 @@ class SharedInformerFactory:
 
         If the factory has been started, a new informer is started immediately. This method does no I/O.
 
+        If you stop a single informer, the factory forgets that informer, and the next call creates a new one.
+
         A model class and its ``(api_version, kind)`` pair give the same informer, whose cache holds `Object` instances.
         To read instances of the model class, use `lister`.
 
@@ -175,14 +177,14 @@ class SharedInformerFactory:
             variant,
         )
         with self._lock:
+            if self._stopped:
+                raise InformerStopped(f"cannot provide an informer for {kind}: the factory was stopped")
             informer = self._informers.get(key)
-            if informer is not None:
+            if informer is not None and not informer.is_stopped():
                 self._share(key, informer, transform, indexers)
                 return informer
-            if self._stopped:
-                raise InformerStopped(f"cannot create an informer for {kind}: the factory was stopped")
             informer = self._make(key, transform, indexers)
-            self._informers[key] = informer
+            self._members()[key] = informer
             # A call of the factory's `catch_up` or `confirm` method requires every cache to be at least as new as the
             # server was at that call. The requirement covers informers that are created later, such as this informer.
             if self._must_be_current:
@@ -203,9 +205,9 @@ class SharedInformerFactory:
         return self.informer(model).lister.typed(model)
 
     def informers(self) -> list[SharedInformer]:
-        """Return all informers created so far."""
+        """Return all informers created so far, except those that were stopped individually."""
         with self._lock:
-            return [*self._informers.values()]
+            return [*self._members().values()]
 
     def start(self) -> None:
         """Start all informers created so far. Informers that are created later start immediately.
@@ -218,7 +220,7 @@ class SharedInformerFactory:
             if self._stopped:
                 raise InformerStopped("the factory was stopped and cannot be started again")
             self._started = True
-            for informer in self._informers.values():
+            for informer in self._members().values():
                 informer.start()
 
     def catch_up(self) -> None:
@@ -228,7 +230,7 @@ class SharedInformerFactory:
         """
         with self._lock:
             self._must_be_current = True
-            for informer in self._informers.values():
+            for informer in self._members().values():
                 informer.catch_up()
 
     def confirm(self) -> bool:
@@ -284,6 +286,12 @@ class SharedInformerFactory:
         self.stop()
 
     # ---- internal
+
+    def _members(self) -> dict[_Key, SharedInformer]:
+        """Forget the informers that were stopped individually, and return the others. The caller holds the lock."""
+        if not self._stopped:
+            self._informers = {key: each for key, each in self._informers.items() if not each.is_stopped()}
+        return self._informers
 
     def _make(
         self, key: _Key, transform: Transform | None, indexers: Mapping[str, IndexFunction] | None

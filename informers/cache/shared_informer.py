@@ -262,8 +262,9 @@ class SharedInformer:
             object that no longer matches is delivered as a delete.
         :param resync: seconds between resyncs; 0 for never, None for the informer's period. A period shorter than 1
             second is rounded up to 1 second.
-        :param max_pending: if more than this many events are waiting, events of the same object are merged. None
-            disables merging.
+        :param max_pending: if more than this many events are waiting, events of the same object are merged. The
+            handler then misses an object whose addition and deletion are both waiting, which causes a warning unless
+            `on_gap` is given. None disables merging.
         :raises ValueError: no function is given, or a number is out of range
         :raises InformerStopped: the informer was stopped
         """
@@ -388,6 +389,10 @@ class SharedInformer:
             delivery.request_stop("the informer was stopped")
         self._changed.notify()
 
+    def is_stopped(self) -> bool:
+        """Return whether the informer was told to stop, like client-go's ``IsStopped``. A fork does not count."""
+        return self._stopped and not self._inherited
+
     def catch_up(self) -> None:
         """Make the cache at least as new as the server's current state, even if a watch is silent. Does not block.
 
@@ -473,11 +478,13 @@ class SharedInformer:
     def is_current(self, namespace: str | None = None) -> bool:
         """Return whether the cache has synced, and reflects all changes made before the last call of `catch_up`.
 
+        The cache of a stopped informer is never current.
+
         :param namespace: check only this namespace, which is one of the informer's `namespaces`
         """
         behind = self._behind
         waits = bool(behind) if namespace is None else (namespace in behind or None in behind)
-        return not waits and self.has_synced(namespace)
+        return not waits and not self._stopped and self.has_synced(namespace)
 
     @checked
     def wait_for_sync(self, timeout: float | None = None, *, fail_fast: bool = False) -> None:
@@ -505,7 +512,7 @@ class SharedInformer:
                 self._wait(done, LOG_INTERVAL if left is None else min(left, LOG_INTERVAL), "sync")
                 return
             except InformerStopped as error:
-                message = self._inherited or f"{self.name}: the informer was stopped before it had synced"
+                message = self._inherited or f"{self.name}: the informer was stopped, so its cache is not current"
                 raise SyncError(message, is_failing=True) from error
             except Timeout:
                 reason = self._sync_reason()

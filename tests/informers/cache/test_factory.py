@@ -136,3 +136,17 @@ def test_nothing_waits_for_an_object_that_the_cache_will_never_have(client, name
     with pytest.raises(ValueError, match="c/x is outside the namespaces of this informer"):
         factory.informer("v1", "Pod").wait_for(elsewhere, 0)
     factory.stop()
+
+
+def test_a_stopped_informer_is_forgotten_and_replaced(client):
+    with SharedInformerFactory(client) as factory:
+        stopped = factory.informer("v1", "Pod")
+        factory.wait_for_sync(10)
+        stopped.stop()
+        factory.start()
+        assert (factory.informers(), stopped.is_current()) == ([], False)
+        new = factory.informer("v1", "Pod")
+        factory.wait_for_sync(10)
+        assert new.is_current()
+    with pytest.raises(InformerStopped):
+        factory.informer("v1", "Pod")
