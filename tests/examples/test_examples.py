@@ -1,8 +1,10 @@
 """Every example runs with one command, as a user starts it, and ends when it is asked to."""
 
+import json
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -11,12 +13,13 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+import urllib3
 
 from informers import Client
 from tests.support import objects
 from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
-from tests.support.waiting import TIMEOUT
+from tests.support.waiting import TIMEOUT, eventually
 
 EXAMPLES = Path(__file__).parent.parent.parent / "examples"
 ENVIRONMENT = {**os.environ, "PYTHONUNBUFFERED": "1"}
@@ -26,7 +29,11 @@ MEMORY_LIMIT = "example.com/memory-limit"
 @contextmanager
 def started(name: str, *words: str) -> Iterator[subprocess.Popen[str]]:
     process = subprocess.Popen(
-        [sys.executable, str(EXAMPLES / name), *words], stdout=subprocess.PIPE, text=True, env=ENVIRONMENT
+        [sys.executable, str(EXAMPLES / name), *words],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        env=ENVIRONMENT,
     )
     timer = threading.Timer(60, process.kill)
     timer.start()
@@ -126,6 +133,40 @@ def test_the_official_client_example_labels_new_pods_and_corrects_wrong_labels(
         wait_for_label("after", "missing")
         pods.patch(f"{namespace}/after", {"metadata": {"labels": {MEMORY_LIMIT: "set"}}})
         wait_for_label("after", "missing")
+
+
+def address_of(service: subprocess.Popen[str]) -> str:
+    return re.findall(r"http://\S+", read_until(service, ["Uvicorn running on"])[-1])[0]
+
+
+@pytest.mark.slow
+def test_every_replica_of_the_service_answers_and_only_the_leader_labels() -> None:
+    from pysedna.testing import LocalCluster
+
+    with LocalCluster() as cluster:
+        leases, key = cluster.client.resource("coordination.k8s.io/v1", "Lease"), "default/pod-service"
+        spec = {"holderIdentity": "another replica", "leaseDurationSeconds": 3600}
+        leases.create({"metadata": {"namespace": "default", "name": "pod-service"}, "spec": spec})
+        make_pod(cluster.kubeconfig)
+        with started("fastapi_service.py", "--kubeconfig", cluster.kubeconfig, "--port", "0") as service:
+            url = f"{address_of(service)}/pods/alone"
+            eventually(lambda: urllib3.request("GET", url).json().get("status", {}).get("phase") == "Running")
+            assert urllib3.request("GET", url).json()["labels"] == {}
+            leases.patch(key, {"spec": {"holderIdentity": ""}})
+            eventually(lambda: urllib3.request("GET", url).json()["labels"] == {"example.com/node": "node-1"})
+        assert not leases.get(key)["spec"].get("holderIdentity")
+
+
+@pytest.mark.slow
+def test_the_service_is_not_ready_and_ends_on_ctrl_c_while_the_api_server_hangs(tmp_path: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        clusters = [{"name": "a", "cluster": {"server": f"https://127.0.0.1:{silent.getsockname()[1]}"}}]
+        contexts = [{"name": "a", "context": {"cluster": "a"}}]
+        (tmp_path / "config").write_text(
+            json.dumps({"clusters": clusters, "contexts": contexts, "current-context": "a"})
+        )
+        with started("fastapi_service.py", "--kubeconfig", str(tmp_path / "config"), "--port", "0") as service:
+            assert urllib3.request("GET", f"{address_of(service)}/pods").status == 503
 
 
 def make_pod(kubeconfig: str) -> None:
