@@ -27,12 +27,12 @@ def test_the_agent_survives_sigkill_and_restores_the_values_when_it_is_removed(n
 
     install_agent(node)
     hogs.start(Hog("guaranteed", -80, "Guaranteed"), Hog("besteffort", -10, "BestEffort"))
-    wait_for(3, -997)
+    wait_for(100, -900)
     node.guest("pkill -KILL -x pysedna")
     hogs.set_priority("besteffort", -90)
     wait_for(-997, 1000)
     hogs.set_priority("besteffort", -10)
-    wait_for(3, -997)
+    wait_for(100, -900)
     node.host("kubectl delete -k deploy/qrm")
     wait_for(-997, 1000)
 

@@ -169,24 +169,10 @@ def process_values(containers: list[Container]) -> dict[Container, dict[int, int
     }
 
 
-@settings(max_examples=40)
 @given(nodes())
-def test_victims_are_raised_only_if_a_more_important_pod_cannot_be_lowered_further(node: list[Container]) -> None:
+def test_the_highest_victim_is_raised_to_100_whatever_values_tenants_choose(node: list[Container]) -> None:
     values, victims = adjustments(node), next_victims(node)
-    if any(values[each] > each.native for each in victims):
-        level = max(values[each] for each in victims)
-        pods = [[each for each in node if each.uid == one.uid] for one in node if one not in victims]
-        assert any(
-            min(values[each] for each in pod) == GUARANTEED
-            and max(values[each] + each.highest - each.native for each in pod) >= level - 1000
-            for pod in pods
-        )
-
-
-@given(nodes())
-def test_no_value_that_a_tenant_chooses_raises_a_victim_above_6(node: list[Container]) -> None:
-    values = adjustments(node)
-    assert max(values[each] for each in next_victims(node)) <= max(6, *(each.native for each in next_victims(node)))
+    assert max(values[each] for each in victims) == max(100, *(each.native for each in victims))
 
 
 def test_a_process_that_chooses_new_values_after_the_calculation_does_not_become_unkillable() -> None:
@@ -228,8 +214,8 @@ def test_the_processes_of_a_protected_pod_keep_their_distances_beside_a_best_eff
 @pytest.mark.parametrize(
     ("protected", "floor", "expected"),
     [
-        pytest.param([900], GUARANTEED, [50, -950], id="room"),
-        pytest.param([200, 900], GUARANTEED, [50, -997, -950], id="the values of the other pod move together"),
+        pytest.param([900], GUARANTEED, [100, -900], id="room"),
+        pytest.param([200, 900], GUARANTEED, [100, -997, -900], id="the values of the other pod move together"),
         pytest.param([900], 0, [1000, 0], id="without CAP_SYS_RESOURCE"),
     ],
 )

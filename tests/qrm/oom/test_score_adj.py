@@ -166,7 +166,7 @@ def test_after_a_kill_the_next_priority_is_raised_at_once(node: Node) -> None:
     assert node.values(high) == [0], "only one priority is left"
 
 
-def test_after_a_kill_the_next_victim_is_raised_no_further_than_necessary(privileged: Node) -> None:
+def test_after_a_kill_the_next_victim_is_raised_to_100(privileged: Node) -> None:
     node = privileged
     low, middle, high = node.pod("low", -50, 900), node.pod("middle", 0, 0), node.pod("high", 150, 900)
     node.written[processes(node.cgroup(middle))[0]] = -997
@@ -174,7 +174,7 @@ def test_after_a_kill_the_next_victim_is_raised_no_further_than_necessary(privil
     adjuster.sync([low, middle, high])
     assert node.values(low, middle, high) == [900, -997, -100]
     adjuster.on_kills(processes(node.cgroup(low)))
-    assert node.values(middle, high) == [3, -997]
+    assert node.values(middle, high) == [100, -900]
 
 
 def test_a_kill_does_not_wait_while_sync_reads_and_is_not_undone_by_it(
@@ -445,12 +445,12 @@ def test_processes_keep_their_differences_across_restarts_and_get_them_back(priv
     node = privileged
     low, high = node.pod("low", -50, 0, 300), node.pod("high", 150, 0)
     ScoreAdjuster(node.root).sync([low, high])  # and is killed
-    assert node.values(low) == [3, 303]
-    node.start(low.containers["main"], 3)  # a child inherits the changed value
+    assert node.values(low) == [100, 400]
+    node.start(low.containers["main"], 100)  # a child inherits the changed value
     node.start(low.containers["main"], 0)  # `kubectl exec` starts it with the native one
     restarted = ScoreAdjuster(node.root)
     restarted.sync([low, high])
-    assert node.values(low) == [3, 303, 3, 3]
+    assert node.values(low) == [100, 400, 100, 100]
     restarted.close()
     assert node.values(low) == [0, 300, 0, 0]
 
@@ -574,9 +574,9 @@ def test_the_work_after_a_kill_does_not_grow_with_the_processes_of_a_tenant(
     adjuster.on_kills([1000])
     assert len(calls) < 70
     if crowded:
-        assert values[2000] == 3
+        assert values[2000] == 100
         adjuster.sync(pods[1:])
-        assert {values[pid] for pid in range(2000, 2500)} == {3}
+        assert {values[pid] for pid in range(2000, 2500)} == {100}
         adjuster.close()
         assert {values[pid] for pid in range(2000, 2500)} == {0}
 
@@ -635,7 +635,7 @@ def test_an_agent_with_another_backend_undoes_what_a_killed_agent_has_left(privi
     node = privileged
     pods = [node.pod("low", -50, 0), node.pod("high", 150, 500)]
     ScoreAdjuster(node.root).sync(pods)  # and is killed
-    assert node.values(*pods) == [3, -997]
+    assert node.values(*pods) == [100, -900]
     ScoreRestorer(node.root).sync(pods)
     assert node.values(*pods) == [0, 500]
 
