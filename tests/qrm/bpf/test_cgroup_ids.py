@@ -13,7 +13,7 @@ from qrm.oom import cgroup_ids, running
 from qrm.oom.cgroup_ids import CgroupIds
 from qrm.oom.syncer import Syncer
 from qrm.pods import Pod
-from tests.qrm.bpf.test_syncer import MemoryMap, OneMap
+from tests.qrm.bpf.test_syncer import MemoryMap, OneMap, pod
 
 UID = "0a1b2c3d-0000-4000-8000-00000000000a"
 FIRST, SECOND = "a" * 64, "b" * 64
@@ -110,18 +110,16 @@ def test_a_cgroup_that_the_status_does_not_list_has_an_entry_unless_it_is_that_o
 
 
 @pytest.mark.parametrize("still_listed", [True, False])
-def test_the_entry_of_a_container_is_removed_as_soon_as_its_processes_have_ended(
+def test_a_container_whose_processes_have_ended_no_longer_has_the_highest_priority(
     tmp_path: Path, still_listed: bool
 ) -> None:
     for container in (FIRST, SECOND):
         (tmp_path / container).mkdir()
         (tmp_path / container / "cgroup.events").write_text("populated 1\nfrozen 0\n")
-    pods = [Pod("default", name[0], name[0], containers={"main": name}) for name in (FIRST, SECOND)]
-    priorities = MemoryMap()
-    syncer = Syncer(OneMap(priorities), CgroupIds(str(tmp_path)))
+    pods, maps = [pod("a", [FIRST], 5), pod("b", [SECOND], 7)], OneMap(MemoryMap())
+    syncer = Syncer(maps, CgroupIds(str(tmp_path)))
     syncer.sync(pods)
-    (first, _) = priorities.content
+    assert maps.highest == 7
     (tmp_path / SECOND / "cgroup.events").write_text("populated 0\nfrozen 0\n")
-    for _ in range(2):
-        syncer.sync(pods if still_listed else pods[:1])
-        assert list(priorities.content) == [first]
+    syncer.sync(pods if still_listed else pods[:1])
+    assert maps.highest == 5

@@ -11,7 +11,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
 from itertools import permutations
 from pathlib import Path
@@ -20,10 +20,10 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from qrm.bpf import BpfError, HashMap, evaluator
-from qrm.bpf.evaluator import CONSTANTS, HOOK, MAP, attach_evaluator
+from qrm.bpf import BpfError, HashMap, MapConfig, MapInitializer, evaluator
+from qrm.bpf.evaluator import HOOK, Evaluator, attach_evaluator
 from qrm.bpf.libbpf import library
-from qrm.bpf.objects import BpfObject
+from qrm.oom.order import default_priority
 from tests.support.waiting import eventually
 
 KERNEL_DECIDES, SKIP, SELECT = 0, 2, 3
@@ -62,7 +62,7 @@ class Process:
 class Kernel:
     """The programs of harness.bpf.c, and their map. Processes are in the slots 1 to 7; slot 0 stands for none."""
 
-    programs: BpfObject
+    programs: Evaluator
     priorities: HashMap
 
     def victim(self, *processes: Process) -> Process | None:
@@ -101,7 +101,7 @@ class Kernel:
 def kernel(policy: Path) -> Iterator[Kernel]:
     with (
         HashMap.create(name="priorities", max_entries=1000) as priorities,
-        BpfObject(policy.with_name("harness.bpf.o"), maps={MAP: priorities}, constants=CONSTANTS) as programs,
+        Evaluator(priorities, policy.with_name("harness.bpf.o")) as programs,
     ):
         yield Kernel(programs, priorities)
 
@@ -183,7 +183,6 @@ def test_a_process_without_memory_is_left_to_the_kernel_if_nothing_else_was_foun
 
 
 @pytest.mark.usefixtures("priorities")
-@pytest.mark.usefixtures("priorities")
 def test_a_chosen_process_that_has_exited_since_is_kept_as_the_kernel_would_keep_it(kernel: Kernel) -> None:
     assert kernel.answer(HIGH, replace(LOW, exited=True)) == SKIP
 
@@ -201,6 +200,7 @@ def replace_entries(kernel: Kernel, entries: dict[int, int]) -> None:
     for key, _ in kernel.priorities.items():
         kernel.priorities.delete(key)
     kernel.priorities.update_batch(entries)
+    kernel.programs.set_highest(max(entries.values(), default=0))
 
 
 DATABASE, DNS, REPORT = process(2, 12, -997), process(3, 1, 995), process(4, 1, 950)
@@ -214,15 +214,19 @@ DAEMON = process(99, 2, 0)
         pytest.param({DATABASE: 199, DNS: 300}, process(99, 80, 0), "other", id="the same, beside a waiting pod"),
         pytest.param({DATABASE: 199, DNS: 300}, process(99, 80, 1000), "other", id="an opted-out pod leaks"),
         pytest.param({DATABASE: 0}, process(99, 80, -997), "other", id="a node-critical pod leaks"),
-        pytest.param({DATABASE: 0, REPORT: 50}, process(99, 70, -997), "other", id="the same, with annotations"),
-        pytest.param({DATABASE: 100, DNS: 300}, process(99, 55, -500), "other", id="a protected daemon leaks"),
+        pytest.param({DATABASE: 0, REPORT: 50}, process(99, 70, -997), DATABASE, id="the same, with annotations"),
+        pytest.param({DATABASE: 100, DNS: 300}, process(99, 60, -500), "other", id="a score of a tenth"),
+        pytest.param({DATABASE: 100, DNS: 300}, process(99, 59.9, -500), DATABASE, id="a score just below"),
+        pytest.param({DATABASE: -80, REPORT: 0}, process(99, 36, -997), DATABASE, id="a large API server"),
+        pytest.param({REPORT: 0, DNS: 300}, process(99, 12, 0), REPORT, id="a large service"),
+        pytest.param({DATABASE: -50}, process(99, 80, 0), "other", id="the highest priority is negative"),
         pytest.param({DATABASE: 0, DNS: 0}, process(99, 80, -997), DNS, id="one priority: the kernel's order"),
         pytest.param({DATABASE: 199, REPORT: -80}, process(99, 80, 0), REPORT, id="a pod has more points"),
         pytest.param({DATABASE: -80, process(3, 80, 1000): 150}, DAEMON, DATABASE, id="a pod leaks beside a daemon"),
         pytest.param({DATABASE: 199}, DAEMON, "other", id="the kernel's protection of the most important pod"),
     ],
 )
-def test_a_process_without_a_priority_competes_by_its_points(
+def test_a_process_without_a_priority_has_the_highest_but_at_most_0_from_a_tenth_of_the_memory(
     kernel: Kernel, pods: dict[Process, int], other: Process, victim: Process | str
 ) -> None:
     replace_entries(kernel, {pod.cgroups[0]: priority for pod, priority in pods.items()})
@@ -246,11 +250,28 @@ def test_the_order_of_the_search_does_not_matter_and_pods_die_by_priority_and_th
 ) -> None:
     replace_entries(kernel, entries)
     (victim,) = {kernel.victim(*order) for order in permutations(processes)}
-    pods = [each for each in processes if each.cgroups[0] in entries]
-    if victim in pods:
-        assert victim == min(pods, key=lambda pod: (entries[pod.cgroups[0]], -points(pod)))
-    else:
-        assert victim == max(set(processes) - set(pods), key=points)
+
+    def rank(each: Process) -> tuple[int, int]:
+        default = default_priority(points(each), TOTAL * 4096, max(entries.values(), default=0))
+        return entries.get(each.cgroups[0], default), -points(each)
+
+    assert victim == min(processes, key=rank)
+
+
+def test_a_new_evaluator_takes_the_highest_priority_from_the_map_and_then_from_the_agent(
+    policy: Path, bpffs: str
+) -> None:
+    config = MapConfig(f"{bpffs}/priorities")
+    with HashMap.open_or_create(config.path, name="earlier") as priorities:
+        priorities.update_batch({2: 100, 3: 300})
+        kernel = Kernel(Evaluator(priorities, policy.with_name("harness.bpf.o")), priorities)
+        assert kernel.victim(DAEMON, DATABASE) == DATABASE
+        with closing(MapInitializer(config, attach=lambda *_: kernel.programs)) as maps:
+            maps.set_highest(100)
+            maps.attempt()
+            assert kernel.victim(DAEMON, DATABASE) == DAEMON
+            maps.set_highest(300)
+            assert kernel.victim(DAEMON, DATABASE) == DATABASE
 
 
 @given(st.sets(st.integers(2, 6)), PROCESSES)

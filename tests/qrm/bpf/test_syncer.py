@@ -60,6 +60,9 @@ class OneMap:
     def current(self) -> PriorityMap:
         return self.provided
 
+    def set_highest(self, priority: int) -> None:
+        self.highest = priority
+
     def close(self) -> None: ...
 
 
