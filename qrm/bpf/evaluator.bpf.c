@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only
 /*
  * Chooses the victim of the OOM killer: the process with the lowest priority, and among equal ones the one that the
- * kernel would choose. A process without a priority competes by the kernel's points; see pod_dies_first().
+ * kernel would choose. A process without a priority is given one; see default_priority().
  * evaluator.py loads this program. Run `make bpf` after a change.
  */
 #include "kernel.h"
@@ -9,7 +9,7 @@
 /* What the hook may return. 1 would end the search without a victim. */
 enum verdict { KERNEL_DECIDES = 0, SKIP = 2, SELECT = 3 };
 
-#define NO_ENTRY __LONG_MAX__ /* the priority of processes that have none */
+#define LOWEST (-__LONG_MAX__) /* below the priority of every pod */
 #define MAX_DEPTH 16 /* how many cgroups are searched for an entry: containers may have cgroups inside */
 #define MAX_THREADS 8 /* how many threads are searched for memory */
 
@@ -22,6 +22,14 @@ struct {
 	__type(key, __u64);   /* the ID of a cgroup of the controller cpu, as in Katalyst */
 	__type(value, __s64); /* its priority */
 } oom_priority SEC(".maps");
+
+/* The node's highest priority, under the key 0. Katalyst's tools expect only containers in the map above. */
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, 1);
+	__type(key, __u64);
+	__type(value, __s64);
+} oom_highest SEC(".maps");
 
 /*
  * Like find_lock_task_mm(): a process whose main thread has exited keeps its memory through its other threads.
@@ -45,10 +53,23 @@ static __noinline struct task_struct *thread_with_memory(struct task_struct *tas
 }
 
 /*
+ * A process without a priority counts as the node's highest priority, but as at most 0 once its points reach a tenth of
+ * the memory. So a small daemon does not die in place of a pod, and a leak does not wait behind the important pods.
+ */
+static __noinline long default_priority(long points, unsigned long total_pages)
+{
+	__u64 key = 0;
+	__s64 *entry = bpf_map_lookup_elem(&oom_highest, &key);
+	long highest = entry ? *entry : 0;
+
+	return points >= (long)(total_pages / 10) && highest > 0 ? 0 : highest;
+}
+
+/*
  * The entry of the thread's cgroup, or of the nearest ancestor that has one. With a user namespace, an unprivileged
  * process can nest cgroups without end. So if the search reaches its limit, the process gets the lowest priority.
  */
-static __noinline long priority(struct task_struct *thread)
+static __noinline long priority(struct task_struct *thread, long points, unsigned long total_pages)
 {
 	struct css_set *set = BPF_CORE_READ(thread, cgroups);
 	struct cgroup_subsys_state *css = READ(css_of(set, CONTROLLER(cpu)));
@@ -61,7 +82,7 @@ static __noinline long priority(struct task_struct *thread)
 			return *entry;
 		css = BPF_CORE_READ(css, parent);
 	}
-	return css ? -NO_ENTRY : NO_ENTRY;
+	return css ? LOWEST : default_priority(points, total_pages);
 }
 
 /* A process that has hidden its memory from thread_with_memory() counts as using all pages, so hiding gains nothing. */
@@ -82,50 +103,6 @@ static __noinline long used_pages(struct task_struct *thread, unsigned long tota
 static __noinline long badness(struct task_struct *thread, unsigned long total_pages)
 {
 	return used_pages(thread, total_pages) + BPF_CORE_READ(thread, signal, oom_score_adj) * (long)(total_pages / 1000);
-}
-
-struct search {
-	long priority, direction, found;
-};
-
-static long check_entry(void *map, __u64 *cgroup, __s64 *priority, struct search *search)
-{
-	search->found = search->direction > 0 ? *priority > search->priority : *priority < search->priority;
-	return search->found ? 1 : 0; /* 1 ends the iteration */
-}
-
-/* Whether the map has a higher priority (direction 1) or a lower priority (direction -1) than the given one. */
-static __noinline long has_entry_beyond(long priority, long direction)
-{
-	struct search search = { priority, direction, 0 };
-
-	bpf_for_each_map_elem(&oom_priority, check_entry, &search, 0);
-	return search.found;
-}
-
-/*
- * Whether a pod's process dies before a process without a priority.
- *
- * The kernel shows us each process only once. So the victim is independent of the order of the search only if all
- * comparisons agree with one ranking, and comparing only the points would contradict the priorities. We call a process
- * without a priority large if its points amount to a tenth of the memory, or if it holds a third of the memory in spite
- * of a negative oom_score_adj. The ranking is:
- *
- * 1. the pods with the lowest priority, and the large processes, by points;
- * 2. the pods with other priorities than the lowest and the highest, by priority;
- * 3. the pods with the highest priority, and the small processes, by points.
- *
- * So a leak does not wait behind the important pods, and a small daemon does not die in place of an unimportant pod.
- * If all pods have the same priority, the ranking is that of the kernel.
- */
-static __always_inline long pod_dies_first(long priority, long pod_points, struct task_struct *other,
-					   unsigned long total_pages)
-{
-	long other_points = badness(other, total_pages);
-
-	if (other_points >= (long)(total_pages / 10) || used_pages(other, total_pages) >= (long)(total_pages / 3))
-		return pod_points >= other_points && !has_entry_beyond(priority, -1);
-	return pod_points >= other_points || has_entry_beyond(priority, 1);
 }
 
 /* Whether `task` replaces the process that was chosen so far. */
@@ -151,15 +128,11 @@ static __always_inline enum verdict evaluate(struct task_struct *task, struct oo
 	if (!chosen) /* it has exited since, and only it was compared with the earlier processes; the kernel searches again */
 		return SKIP;
 
-	long ours = priority(task), our_points = badness(task, total_pages);
-	long theirs = priority(chosen), their_points = badness(chosen, total_pages);
+	long our_points = badness(task, total_pages), ours = priority(task, our_points, total_pages);
+	long their_points = badness(chosen, total_pages), theirs = priority(chosen, their_points, total_pages);
 
 	if (ours == theirs)
 		return our_points >= their_points ? SELECT : SKIP;
-	if (theirs == NO_ENTRY)
-		return pod_dies_first(ours, our_points, chosen, total_pages) ? SELECT : SKIP;
-	if (ours == NO_ENTRY)
-		return pod_dies_first(theirs, their_points, task, total_pages) ? SKIP : SELECT;
 	return ours < theirs ? SELECT : SKIP;
 }
 

@@ -4,8 +4,8 @@ The evaluator needs a kernel hook. ByteDance's kernels call `bpf_oom_evaluate_ta
 could be killed. A program that is attached to this hook compares that process with the victim chosen so far, and keeps
 one of the two as the victim. The evaluator keeps the process whose container has the lower priority in the BPF map. If
 the priorities are equal, it keeps the process that the kernel would choose. Pods with the highest priority, 300, are
-therefore killed after all other pods. Processes without a map entry compete by the kernel's points. Mainline Linux
-has no such hook, but a kernel module can add it.
+therefore killed after all other pods. A process without a map entry counts as the node's highest priority, but as at
+most 0 once its score reaches a tenth of the memory. Mainline Linux has no such hook, but a kernel module can add it.
 """
 
 from __future__ import annotations
@@ -31,11 +31,36 @@ CONSTANTS = struct.pack("Q", mmap.PAGESIZE)
 """The content of the evaluator's `.rodata` section, which holds the constant `page_size`."""
 
 _OBJECT = Path(__file__).with_name("evaluator.bpf.o")
+_HIGHEST = "oom_highest"
 _NAME = "oom_evaluator"
 _NAME_LENGTH = 15  # the kernel truncates the names of programs
 _BPF_MODIFY_RETURN = 26
 _BTF = Path("/sys/kernel/btf")
 _log = logging.getLogger(__name__)
+
+
+class Evaluator(BpfObject):
+    """The loaded evaluator, with its own map for the node's highest priority.
+
+    The kernel keeps that map for as long as the program, so the map outlasts the agent without a pin.
+
+    :param priorities: the map of priorities. Its highest entry counts until `set_highest` is called
+    :param path: the compiled program; for tests
+    """
+
+    def __init__(self, priorities: HashMap, path: Path = _OBJECT) -> None:
+        self._highest = HashMap.create(name=_HIGHEST, max_entries=1)
+        try:
+            self.set_highest(max((priority for _, priority in priorities.items()), default=0))
+            super().__init__(path, maps={MAP: priorities, _HIGHEST: self._highest}, constants=CONSTANTS)
+        except BaseException:
+            self._highest.close()
+            raise
+        self._undo.callback(self._highest.close)
+
+    def set_highest(self, priority: int) -> None:
+        """Tell the program the highest priority of the running containers."""
+        self._highest.update(0, priority)
 
 
 def attach_evaluator(priorities: HashMap, links: str) -> BpfObject:
@@ -73,14 +98,14 @@ def _attach(programs: BpfObject, links: str) -> BpfObject:
     return programs
 
 
-def load_evaluator(priorities: HashMap) -> BpfObject:
+def load_evaluator(priorities: HashMap) -> Evaluator:
     """Load our BPF program that chooses OOM victims, without attaching it.
 
     :raises BpfError: the kernel lacks the hook `bpf_oom_evaluate_task` or rejects the program. The error is also raised
         if a kernel module provides the hook and this process lacks CAP_SYS_ADMIN.
     """
     _check_hook()  # without the hook, loading would fail too, but with an error message that does not name the cause
-    return BpfObject(_OBJECT, maps={MAP: priorities}, constants=CONSTANTS)
+    return Evaluator(priorities)
 
 
 def users(priorities: HashMap) -> list[str]:

@@ -20,7 +20,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple, Protocol, Self
 
-from qrm.bpf.evaluator import attach_evaluator, attach_policy
+from qrm.bpf.evaluator import Evaluator, attach_evaluator, attach_policy
 from qrm.bpf.links import links_folder, pinned_links
 from qrm.bpf.maps import HashMap
 from qrm.errors import BpfError
@@ -166,6 +166,7 @@ class MapInitializer:
         self._program: Attachment | None = None
         self._program_map = 0  # the ID of the map in the last attempt to attach the BPF program
         self._program_problem = "not attached yet"
+        self._highest: int | None = None
         self._pins: set[str] = set()  # the names of the pinned links of `_program`
         self._wake = threading.Event()
         self._stopped = False
@@ -206,6 +207,19 @@ class MapInitializer:
                 self._map = pinned
                 self._wake.set()  # wake the thread, so that it attaches the program to the new map
             return self._map
+
+    def set_highest(self, priority: int) -> None:
+        """Tell the evaluator the node's highest priority, now or as soon as the evaluator is attached.
+
+        :param priority: the highest priority of the running containers
+        """
+        with self._lock:
+            self._highest = priority
+            self._pass_highest()
+
+    def _pass_highest(self) -> None:
+        if self._highest is not None and isinstance(self._program, Evaluator):
+            self._program.set_highest(self._highest)
 
     def close(self) -> None:
         """Close the map and the BPF program. Both stay pinned, so the kernel keeps following the map's entries."""
@@ -315,6 +329,7 @@ class MapInitializer:
                 return
         with self._lock:
             self._program, self._program_problem, self._pins = program, "", set(pinned_links(links))
+            self._pass_highest()
             if self._stopped:  # `close` was called in the meantime and may have missed this program, so close it here
                 self._close_program()
 

@@ -6,10 +6,10 @@ than any process with the value 0, no matter how much memory the latter uses. Th
 rounds the thousandth down to whole pages: a process that holds all but the last 1000 pages (4 MB) can have more points.
 
 The containers with the lowest priority are called the victims, because the kernel should kill them next. In at least
-one victim, every process needs an `oom_score_adj` that is 1000 higher than in any more important pod. Raising a victim
-also puts the victim ahead of processes without a priority, such as a leaking program of the host. So the more important
-pods are lowered first, and the victims are raised only if that is not enough. All victims are raised by the same
-amount. When a victim is gone, all values are calculated again.
+one victim, every process needs an `oom_score_adj` that is 1000 higher than in any more important pod. The victims are
+raised together until the highest has at least `TENTH`. That victim is then killed before every process without a
+priority whose score is below a tenth of the memory, such as a service of the host. The more important pods are lowered
+as far as necessary. When a victim is gone, all values are calculated again.
 
 A native value is the `oom_score_adj` that a process would have without this package. The processes of a container can
 have different native values, and only the lowest of them determines how far the container's values are raised. The node
@@ -37,6 +37,9 @@ HIGHEST = 1000
 
 GUARANTEED = -997
 """The lowest `oom_score_adj` of a container. The pause process, the runtime and the kubelet have lower values."""
+
+TENTH = 100
+"""The `oom_score_adj` that counts as much as a tenth of the memory."""
 
 # Raising a container's `oom_score_adj` values can push several of them past the maximum. Cutting them all off at 1000
 # would make them equal, so `process_adjustments` assigns 1000, 999, 998 and so on, down to `_STEPS` below the maximum.
@@ -68,6 +71,16 @@ def points(used: int, score_adj: int, total: int) -> int:
     :param total: the size of the memory that ran out, in bytes: the machine's memory and swap, or a cgroup's limit
     """
     return used // _PAGE + score_adj * (total // _PAGE // 1000)
+
+
+def default_priority(score: int, total: int, highest: int) -> int:
+    """Return the priority that the BPF program gives to a process without a priority; see `qrm.bpf.evaluator`.
+
+    :param score: the result of `points`
+    :param total: the size of the memory that ran out, in bytes
+    :param highest: the highest priority on the node
+    """
+    return min(highest, 0) if score >= total // _PAGE // 10 else highest
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,14 +177,11 @@ def adjustments(
             pods.setdefault(container.uid or container.name, []).append(container)
     spans = {uid: (min(each.native for each in pod), max(each.highest for each in pod)) for uid, pod in pods.items()}
 
-    # `level` is the `oom_score_adj` of the victim with the highest native value. No pod may be lowered below `floor`,
-    # so the level has to be at least `needed` for the more important pods to stay 1000 below the level. If such a pod
-    # has different values, it needs only the `room` that keeps them distinct, because `protected_ceiling` cuts them
-    # off. Without the right to lower values, nothing is cut off.
+    # `level` is the `oom_score_adj` of the victim with the highest native value. Without the right to lower values, the
+    # more important pods can stay 1000 below the victims only if the victims are raised further.
     granted = max((container.native for container in victims), default=HIGHEST)
-    room = _STEPS if floor < 0 else 2 * HIGHEST
-    needed = HIGHEST + max(min(high - low, room) + min(low, floor) for low, high in spans.values())
-    level = min(max(granted, needed), HIGHEST)
+    needed = TENTH if floor < 0 else HIGHEST + max(high - low + min(low, floor) for low, high in spans.values())
+    level = min(max(granted, needed, TENTH), HIGHEST)
 
     values = {container: container.native + level - granted for container in victims}
     ceiling = level - HIGHEST if floor < 0 else HIGHEST

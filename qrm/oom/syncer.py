@@ -33,6 +33,9 @@ class Maps(Protocol):
     def current(self) -> PriorityMap:
         """Return the map that the syncer writes to. Do not block, and raise `BpfError` if no map is available."""
 
+    def set_highest(self, priority: int) -> None:
+        """Pass on the node's highest priority, which processes without a priority count as."""
+
     def close(self) -> None:
         """Close the map."""
 
@@ -63,7 +66,6 @@ class Syncer:
         self._missed: frozenset[int] = frozenset()
         self._pods: Collection[Pod] = ()
         self._ids: Mapping[str, int] = {}  # {container ID: cgroup ID} for the containers of `_pods`
-        self._listed: list[str] = []  # the IDs of the containers that the statuses of `_pods` name
         # The UIDs that were passed to `remove`. The pod list can lag behind, so `sync` must skip these pods.
         self._removed: set[str] = set()
 
@@ -80,21 +82,19 @@ class Syncer:
             return
         priorities = self._maps.current()
         containers = [container for pod in pods for container in pod.containers.values()]
-        # The entry of an ended container would hide the lowest priority from the evaluator, so it is removed at once.
-        alive = self._cgroups.find(self._listed)
-        ended = {self._ids[each] for each in self._listed if each in self._ids and each not in alive}
         found = dict(self._cgroups.find(containers))
         for index, pod in enumerate(pods):
             if others := {f"cgroup {number}": number for number in self._cgroups.unlisted(pod)}:
                 found |= others
                 pods[index] = replace(pod, containers={**pod.containers, **{name: name for name in others}})
         check_found(containers, found)
-        self._pods, self._ids, self._listed = pods, found, containers
+        self._pods, self._ids = pods, found
         desired = desired_entries(pods, found.get)
-        change = diff(dict(priorities.items()), desired, missed=self._missed | ended, capacity=priorities.max_entries)
+        change = diff(dict(priorities.items()), desired, missed=self._missed, capacity=priorities.max_entries)
         for key in change.remove:
             priorities.delete(key)
         priorities.update_batch(change.write)
+        self._maps.set_highest(max(desired.values(), default=0))
         self._missed = change.missed
         if change.left_out:
             names = [str(pod) for pod in pods if not change.left_out.keys().isdisjoint(self._entries_of(pod))]
