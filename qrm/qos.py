@@ -151,9 +151,9 @@ def priority_of(
     The description says why the pod does not get the priority that it asks for, and is "" if there is no problem.
 
     An integer outside the range that the pod's QoS level allows is replaced by the nearest priority in that range. Any
-    other invalid value is treated as unset. A critical pod without a valid priority gets `LAST`. A node-critical pod
-    gets `IGNORED` instead, because the kubelet already protects it. These two priorities, and the priority of a pod
-    without annotations, are instances of `AutomaticPriority`.
+    other invalid value is treated as unset. A critical pod without a valid priority or QoS level gets `LAST`. A
+    node-critical pod without a valid priority gets `IGNORED`, because the kubelet already protects it. These two
+    priorities, and the priority of a pod without annotations, are instances of `AutomaticPriority`.
 
     No pod gets a priority above `ceiling`. A pod may opt out of priorities, by asking for `IGNORED`, only if `ceiling`
     is 300. The reason is that a pod that opts out keeps the `oom_score_adj` that the kubelet gave it, which is very low
@@ -169,6 +169,7 @@ def priority_of(
         default: int = OomPriority.effective(qos_level(annotations), None)
     except InvalidOomPriority as error:
         parsed, problem, default = None, str(error), error.fallback
+    critical = critical and all(annotations.get(LEVEL_KEY) != level.value for level in QoSLevel)
     if parsed is not None:
         requested, source = int(parsed), f"{PRIORITY_KEY} {parsed}"
     elif critical or node_critical:
