@@ -3,25 +3,27 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from qrm.agent import PODS, STARTS, Agent, Backend, Tracker
-from qrm.bpf import Capabilities, KillObserver, MapConfig, MapInitializer, probe
+from qrm.bpf import Capabilities, HashMap, KillObserver, MapConfig, MapInitializer, probe
+from qrm.bpf.evaluator import users
 from qrm.bpf.initializer import DEFAULT_PATH
-from qrm.bpf.links import links_folder, unpin_links
+from qrm.bpf.links import links_folder, pinned_links, unpin_links
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.cgroups import Hierarchies, hierarchies
 from qrm.enhancement import HandlerRegistry, Phase
-from qrm.errors import BpfError
+from qrm.errors import BpfError, QrmError
 from qrm.oom.cgroup_ids import CgroupIds
 from qrm.oom.score_adj import ScoreAdjuster, ScoreRestorer
 from qrm.oom.starts import StartWatcher
 from qrm.oom.syncer import Syncer
 from qrm.pod_sources import PodSource
+from qrm.pods import Pod
 from qrm.qos import PRIORITY_KEY
 from qrm.reports import Record, Reports
 
@@ -65,6 +67,17 @@ def cgroup_hierarchies() -> Hierarchies:
     return hierarchies(Path("/proc/self/mounts").read_text())
 
 
+def follows_map(map_path: str) -> bool:
+    """Return whether this process can see a BPF program that reads the map at `map_path`."""
+    if pinned_links(links_folder(map_path)):
+        return True
+    try:
+        with HashMap.open_pinned(map_path) as priorities:
+            return bool(users(priorities))
+    except BpfError:
+        return False
+
+
 class Node:
     """Runs the agent, and also Katalyst's memory plugin if the plugin is enabled. Call `start` and `stop` only once.
 
@@ -88,7 +101,7 @@ class Node:
         for name in _choose_backends(config, capabilities):
             if name == MAP:
                 self._maps = MapInitializer(MapConfig(path=config.map_path))
-                backends[name] = Syncer(self._maps, cgroups)
+                backends[name] = (Syncer if config.backend == "both" else _OnlySyncer)(self._maps, cgroups)
                 self._details[name] = partial(_limits_of_map, self._maps)
             else:
                 backends[name] = tracker = adjuster = ScoreAdjuster(roots.memory)
@@ -161,6 +174,17 @@ class Node:
             return None
         self._details["kills"] = lambda: "; ".join(observer.problems)
         return observer
+
+
+class _OnlySyncer(Syncer):
+    """The `Syncer` of a node without another backend, where priorities work only if a program reads the map."""
+
+    _maps: MapInitializer
+
+    def sync(self, pods: Collection[Pod]) -> None:
+        super().sync(pods)
+        if (problem := self._maps.status.evaluator) and not users(self._maps.current()):
+            raise QrmError(f"cannot make the kernel follow the map: {problem}")
 
 
 class _PluginState:

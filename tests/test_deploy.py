@@ -167,7 +167,7 @@ def test_the_agent_and_the_webhook_get_the_same_ceilings_and_only_the_map_needs_
         assert variable["valueFrom"]["configMapKeyRef"]["name"] == settings["metadata"]["name"]
     [mount] = [mount["mountPath"] for mount in containers["agent"]["volumeMounts"] if mount["name"] == "bpf"]
     assert not mount.startswith("/sys/"), "AppArmor denies writes there"
-    assert f"--oom-priority-pinned-bpf-map-path={mount}/oom_priority" in containers["agent"]["args"]
+    assert {"name": "QRM_MAP_PATH", "value": f"{mount}/oom_priority"} in containers["agent"]["env"]
 
 
 def test_with_the_map_the_agent_may_read_its_own_daemon_set(tmp_path: Path) -> None:

@@ -8,15 +8,18 @@ from typing import Any
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.memory_requests import container_requests
 from qrm.oom.automatic import effective_priority
-from qrm.oom.order import EXEMPT, Container, adjustments, kubelet_score_adj, points
+from qrm.oom.order import EXEMPT, Container, adjustments, default_priority, kubelet_score_adj, points
 from qrm.pods import Pod
 from qrm.qos import LAST
 
+_OPTED_OUT = "has opted out, and counts as this priority"
 
-def explain(containers: Iterable[Container], total: int) -> str:
+
+def explain(containers: Iterable[Container], total: int, *, uses_map: bool = False) -> str:
     """Return a human-readable description of the order in which the kernel would kill `containers`.
 
     :param total: the machine's memory and swap, in bytes
+    :param uses_map: whether the BPF map decides, and not `oom_score_adj`
     """
 
     def native_points(container: Container) -> int:
@@ -26,15 +29,19 @@ def explain(containers: Iterable[Container], total: int) -> str:
     effective = effective_priority(everyone)
     ranked = [each for each in everyone if each.priority_applies]
     highest = max((effective(each.priority) for each in ranked), default=LAST)
-    last_values = adjustments(each for each in ranked if effective(each.priority) == highest)
+    last_values = {} if uses_map else adjustments(each for each in ranked if effective(each.priority) == highest)
+    priority = {each: effective(each.priority) for each in ranked}
+    if uses_map and ranked:
+        opted_out = (each for each in everyone if each not in priority and each.native != EXEMPT)
+        priority |= {each: default_priority(native_points(each), total, highest) for each in opted_out}
     order = sorted(
-        ranked,
-        key=lambda each: (effective(each.priority), -points(each.used, last_values.get(each, each.highest), total)),
+        priority, key=lambda each: (priority[each], -points(each.used, last_values.get(each, each.highest), total))
     )
     if order:
-        priorities = [effective(each.priority) for each in order]
+        priorities = [priority[each] for each in order]
         rows = [
-            (each.name, priorities[place], each.used, _reason(priorities, place)) for place, each in enumerate(order)
+            (each.name, priority[each], each.used, _reason(priorities, place) if each.priority_applies else _OPTED_OUT)
+            for place, each in enumerate(order)
         ]
         lines = ["While `pysedna qrm` runs here, Linux kills in this order when memory runs out:", "", *table(rows)]
     else:
@@ -42,7 +49,7 @@ def explain(containers: Iterable[Container], total: int) -> str:
     if lowered := [each for each in order if effective(each.priority) < each.priority]:
         lines += ["", "Lowered, so that a Guaranteed pod keeps its protection:"]
         lines += [f"  {each.name}: from {each.priority} to {effective(each.priority)}" for each in lowered]
-    if apart := [container for container in everyone if not container.priority_applies]:
+    if apart := [container for container in everyone if container not in priority]:
         lines += ["", "Not in this order:"]
         for container in apart:
             reason = "never killed" if container.native == EXEMPT else "ignored, so the kernel's own rules apply"

@@ -9,7 +9,7 @@ patches:
       kind: DaemonSet
       name: pysedna-qrm
     # The runtime's default AppArmor profile denies writes below /sys/fs/bpf. With another mount path, the agent can
-    # pin the map and stay confined.
+    # pin the map and stay confined. The path is a variable, so that `pysedna qrm explain` finds the map too.
     patch: |
       - op: add
         path: /spec/template/spec/volumes/-
@@ -18,8 +18,8 @@ patches:
         path: /spec/template/spec/containers/0/volumeMounts/-
         value: {name: bpf, mountPath: /host/bpf}
       - op: add
-        path: /spec/template/spec/containers/0/args/-
-        value: --oom-priority-pinned-bpf-map-path=/host/bpf/oom_priority
+        path: /spec/template/spec/containers/0/env/-
+        value: {name: QRM_MAP_PATH, value: /host/bpf/oom_priority}
       - op: add
         path: /spec/template/spec/containers/0/args/-
         value: --daemonset=kube-system/pysedna-qrm

@@ -82,6 +82,15 @@ def _daemon_set(context: click.Context, option: click.Parameter, value: str | No
     return ObjectKey(namespace, name)
 
 
+_map_path_option = click.option(
+    "--oom-priority-pinned-bpf-map-path",
+    "map_path",
+    envvar="QRM_MAP_PATH",
+    default="/sys/fs/bpf/oom_priority",
+    metavar="PATH",
+    show_default="$QRM_MAP_PATH or /sys/fs/bpf/oom_priority",
+    help="Where the BPF map of the priorities is pinned.",
+)
 _evict_below_option = click.option(
     "--evict-below",
     envvar="QRM_EVICT_BELOW",
@@ -117,13 +126,7 @@ _evict_below_option = click.option(
     show_default="map if the kernel has a hook for it, otherwise oom-score-adj",
     help="How to make the kernel follow the priorities.",
 )
-@click.option(
-    "--oom-priority-pinned-bpf-map-path",
-    "map_path",
-    default="/sys/fs/bpf/oom_priority",
-    metavar="PATH",
-    help="Where the BPF map of the priorities is pinned.",
-)
+@_map_path_option
 @click.option(
     "--daemonset",
     "daemon_set",
@@ -266,6 +269,13 @@ def _reject_options_before(subcommand: str, context: click.Context) -> None:
     show_default="that of this machine",
     help="With --pods: the memory of the node on which the pods run.",
 )
+@click.option(
+    "--backend",
+    type=click.Choice(("map", "oom-score-adj")),
+    show_default="the backend in use on this machine",
+    help="The backend whose order is shown.",
+)
+@_map_path_option
 @_evict_below_option
 def explain(
     kubeconfig: str | None,
@@ -274,6 +284,8 @@ def explain(
     pods_file: str | None,
     ceilings: "Ceilings",
     memory: int | None,
+    backend: str | None,
+    map_path: str,
     evict_below: int | None,
 ) -> None:
     """Show which pods would be killed or evicted first.
@@ -286,7 +298,7 @@ def explain(
     from qrm.eviction.explain import explain_evictions
     from qrm.eviction.memory import MemoryMeter
     from qrm.eviction.ranking import PodInfo
-    from qrm.node import cgroup_hierarchies
+    from qrm.node import MAP, SCORE_ADJ, cgroup_hierarchies, follows_map
     from qrm.oom.explain import estimate_containers
     from qrm.oom.explain import explain as explanation
     from qrm.oom.running import machine_memory, measure_memory, running_containers
@@ -313,7 +325,9 @@ def explain(
         if pods_file:
             elsewhere = [pod for pod in pods if pod["metadata"]["uid"] not in here and not _has_ended(pod)]
             containers += [container for pod in elsewhere for container in estimate_containers(pod, total, ceilings)]
-        click.echo(explanation(containers, total))
+        backend = backend or (MAP if follows_map(map_path) else SCORE_ADJ)
+        click.echo(explanation(containers, total, uses_map=backend == MAP))
+        click.echo(f"The list shows the order of the backend {backend}.")
         shown = {container.uid for container in containers}
         infos = [PodInfo.from_object(obj, pod) for obj, pod in zip(pods, known, strict=True) if pod.uid in shown]
         measured = MemoryMeter(cgroup_hierarchies().memory).pods([info.estimated() for info in infos])

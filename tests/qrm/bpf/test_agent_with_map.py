@@ -8,24 +8,27 @@ import secrets
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
+from qrm import QrmError
 from qrm.bpf import HashMap
 from qrm.bpf.links import links_folder, pinned_links
 from qrm.ceilings import Ceilings
 from qrm.demo.sandbox import annotations_for
-from qrm.node import Node, NodeConfig
+from qrm.node import Node, NodeConfig, follows_map
 from qrm.pod_sources import FilePods
 from tests.support.waiting import eventually
 
 CONTAINER = secrets.token_hex(32)  # unlike those of other tests, as it is looked for on the whole machine
 
 
-def test_the_priority_of_a_pod_is_in_the_pinned_map(bpffs: str, cgroup: Callable[[str], Path], tmp_path: Path) -> None:
+def test_a_forced_map_is_filled_but_does_not_work_without_a_program(
+    bpffs: str, cgroup: Callable[[str], Path], tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level("INFO")
     folder = cgroup("cpu") / CONTAINER
     folder.mkdir()
     state = {"name": "main", "containerID": f"cri-o://{CONTAINER}", "state": {"running": {}}}
@@ -38,9 +41,10 @@ def test_the_priority_of_a_pod_is_in_the_pinned_map(bpffs: str, cgroup: Callable
     node = Node(NodeConfig(backend="map", map_path=path), pods, lambda *event: None)
     node.start()
     try:
-        while node.agent.status().problems["map"]:  # pytest's time limit ends this
-            time.sleep(0.05)
-        assert node.checks()["map"]().startswith("this process does not make the kernel use the map")
+        eventually(lambda: "this kernel has no" in node.agent.status().problems["map"])
+        with pytest.raises(QrmError, match="cannot make the kernel follow the map"):
+            node.checks()["map"]()
+        assert "map: works" not in caplog.text
         with HashMap.open_pinned(path) as priorities:
             assert dict(priorities.items()) == {os.stat(folder).st_ino: 150}
             node.agent.remove("u-1")
@@ -72,3 +76,5 @@ def test_the_program_stays_attached_only_if_the_next_agent_will_update_the_map(
         node.start()
         node.stop()
     assert pinned_links(links_folder(path)) == links
+    if links:
+        assert follows_map(path)
