@@ -1,4 +1,4 @@
-"""Whatever leaks, the agent does not endanger Guaranteed pods, and annotated pods die in order.
+"""Whatever leaks, the agent spares Guaranteed pods and host services, and annotated pods die in order.
 
 ``E2E_NODES`` is the number of random nodes. Each node runs out of memory three times: without the agent, and with each
 backend. The kernel and the agent's DaemonSet are real. But a kubelet needs half a minute to start the pods of one node
@@ -25,14 +25,14 @@ from tests.e2e.hogs import NAMESPACE, UNLIMITED, Hog, Hogs
 from tests.e2e.node import Node
 from tests.e2e.test_map import install_with_map
 
-SEEDS = range(int(os.environ.get("E2E_NODES", "8")))
-MIB = 128
+SEEDS = range(int(os.environ.get("E2E_NODES", "10")))
+MIB = 192
 """The memory of a random node."""
 NODE_NAME = "small"
 CLUSTER_CRITICAL, NODE_CRITICAL = "system-cluster-critical", "system-node-critical"
-LEAKS = ("ranked", "critical", "opted-out", "host")
-DAEMONS = {"daemon": 0, "runtime": -999}
-"""Small programs outside the pods, with their `oom_score_adj`."""
+LEAKS = ("ranked", "critical", "ranked", "opted-out", "host")
+SMALL_SCORES = {"daemon", "service", "runtime", "api"}
+"""The programs outside the pods whose score is below a tenth of the memory."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,8 +41,8 @@ class RandomNode:
     leak: str
     pods: Sequence[Hog]
     """The pod that leaks is named "leak"."""
-    programs: dict[str, int]
-    """The programs outside the pods, with their `oom_score_adj`. The program that leaks is named "leak"."""
+    programs: dict[str, tuple[int, int]]
+    """The programs outside the pods, with their `oom_score_adj` and MiB. The program that leaks is named "leak"."""
 
     def __str__(self) -> str:
         return f"{self.seed}-{self.leak}-{'annotated' if self.priorities else 'unannotated'}"
@@ -54,9 +54,9 @@ class RandomNode:
 
 
 def draw(seed: int) -> RandomNode:
-    """Every eight seeds cover each kind of leak, on a node with annotations and on a node without."""
+    """Every ten seeds cover each kind of leak, on a node with annotations and on a node without."""
     generator = random.Random(seed)
-    leak, is_annotated = LEAKS[seed % 4], seed // 4 % 2
+    leak, is_annotated = LEAKS[seed % 5], seed % 2
 
     def priority() -> int | None:
         return generator.choice([*generator.sample(range(-100, 300), 4), 300, None]) if is_annotated else None
@@ -64,7 +64,7 @@ def draw(seed: int) -> RandomNode:
     def any_class() -> str:
         return generator.choice(["BestEffort", "Burstable", "Guaranteed"])
 
-    sizes = generator.sample(range(2, 18, 2), generator.randint(3, 6))
+    sizes = generator.sample(range(2, 14, 2), generator.randint(3, 6))
     pods = [Hog("database", priority(), "Guaranteed", sizes.pop())]
     if generator.random() < 0.75:
         pods.append(Hog("dns", None, "Burstable", sizes.pop(), priority_class=CLUSTER_CRITICAL))
@@ -77,7 +77,12 @@ def draw(seed: int) -> RandomNode:
         "host": [],
     }[leak]
     generator.shuffle(pods)  # the kernel looks at the processes in the order of their starts
-    return RandomNode(seed, leak, pods, DAEMONS | ({"leak": generator.choice([0, 0, -999])} if leak == "host" else {}))
+    programs = {"daemon": (0, 1), "runtime": (-999, 1), "service": (0, generator.randint(10, 14))}
+    if generator.random() < 0.5:
+        programs["api"] = (-997, MIB * 35 // 100)
+    if leak == "host":
+        programs["leak"] = (generator.choice([0, 0, -999]), 1)
+    return RandomNode(seed, leak, pods, programs)
 
 
 NODES = [*map(draw, SEEDS)]
@@ -90,7 +95,7 @@ def run_out_of_memory(node: Node, drawn: RandomNode, agent: str | None) -> list[
     """
     pods, hogs = node.client.resource("v1", "Pod"), Hogs(node)
     containers = {pod.name: secrets.token_hex(32) for pod in drawn.pods}
-    processes = [f"host/{name},{name},{score_adj},1" for name, score_adj in drawn.programs.items()]
+    processes = [f"host/{name},{name},{score_adj},{mib}" for name, (score_adj, mib) in drawn.programs.items()]
     for pod in drawn.pods:
         critical = pod.priority_class == NODE_CRITICAL
         score_adj = kubelet_score_adj(pod.qos_class, request=pod.mib, capacity=MIB, node_critical=critical)
@@ -169,6 +174,9 @@ def test_a_guaranteed_pod_survives_leaks_on_the_host_and_in_a_node_critical_pod(
     )
     (pod,) = node.pods("kube-system", "app=pysedna-qrm")
     wait_for_count(node, f"{pod['status']['podIP']}:8080", 4)
+    assert f"the backend {backend}." in node.host(
+        f"kubectl exec --namespace kube-system {pod.name} -- pysedna qrm explain"
+    )
     hogs.grow("host", UNLIMITED)
     node.guest("HOSTNAME=host choom -n 0 perl - || true", stdin=(GUEST / "hog.pl").read_text())
     assert [*hogs.ends()] == (["dns", "host"] if backend == "map" else ["host"])
@@ -193,7 +201,7 @@ def agent(node: Node, backend: str) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("drawn", NODES, ids=str)
-def test_on_a_random_node_guaranteed_pods_are_safe_and_annotated_pods_die_in_order(
+def test_on_a_random_node_guaranteed_pods_and_host_services_are_safe_and_pods_die_in_order(
     node: Node, agent: str, drawn: RandomNode, without_agent: dict[int, list[str]], capsys: pytest.CaptureFixture[str]
 ) -> None:
     killed, natively = run_out_of_memory(node, drawn, agent), without_agent[drawn.seed]
@@ -203,6 +211,8 @@ def test_on_a_random_node_guaranteed_pods_are_safe_and_annotated_pods_die_in_ord
     if not drawn.priorities:
         guaranteed = {pod.name for pod in drawn.pods if pod.qos_class == "Guaranteed"}
         assert guaranteed.intersection(killed) <= set(natively)
+    if drawn.leak == "ranked":
+        assert SMALL_SCORES.intersection(killed) <= set(natively)
     in_order = sorted(drawn.priorities.values())
     of_killed = [drawn.priorities[name] for name in killed if name in drawn.priorities]
     assert of_killed == in_order[: len(of_killed)]

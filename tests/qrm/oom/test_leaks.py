@@ -1,19 +1,20 @@
-"""Whatever leaks, the agent does not endanger Guaranteed pods. The kernel is simulated by its formula."""
+"""Whatever leaks, the agent spares Guaranteed pods and host services. The kernel is simulated by its formula."""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 import pytest
-from hypothesis import example, given
+from hypothesis import assume, example, given
 from hypothesis import strategies as st
 
 from qrm.ceilings import MIRROR_KEY, Ceilings
+from qrm.oom.automatic import effective_priority
 from qrm.oom.desired import desired_entries
 from qrm.oom.explain import explain
-from qrm.oom.order import Container, adjustments, kubelet_score_adj, points
+from qrm.oom.order import Container, adjustments, default_priority, kubelet_score_adj, points
 from qrm.oom.verdict import judge
 from qrm.pods import Pod
 from qrm.qos import ENHANCEMENT_KEY, IGNORED, LEVEL_KEY, AutomaticPriority
@@ -45,17 +46,42 @@ def container(name: str, qos_class: str, mib: int = 10, kind: str = "", *others:
     return Container(name, pod(name, qos_class, kind, *others).priority, native, mib * MIB, uid=name)
 
 
-def host_program(score_adj: int = 0) -> Container:
-    return Container("host", IGNORED, score_adj)
+def host_program(score_adj: int = 0, mib: int = 0, name: str = "host") -> Container:
+    return Container(name, IGNORED, score_adj, mib * MIB)
 
 
-def kills(node: Sequence[Container], leak: Container, *, agent: bool = True) -> list[Container]:
+def score(process: Container) -> int:
+    return points(process.used, process.native, TOTAL)
+
+
+def without_agent(running: Sequence[Container]) -> Container:
+    return max(running, key=score)
+
+
+def with_score_adj(running: Sequence[Container]) -> Container:
+    values = adjustments(running)
+    return max(running, key=lambda each: points(each.used, values.get(each, each.native), TOTAL))
+
+
+def with_map(running: Sequence[Container]) -> Container:
+    """tests/qrm/bpf/test_evaluator.py checks that the BPF program has this order."""
+    entries = {each: effective_priority(running)(each.priority) for each in running if each.priority_applies}
+    highest = max(entries.values(), default=0)
+    return min(
+        running, key=lambda each: (entries.get(each, default_priority(score(each), TOTAL, highest)), -score(each))
+    )
+
+
+Backend = Callable[[Sequence[Container]], Container]
+each_backend = pytest.mark.parametrize("backend", [with_score_adj, with_map])
+
+
+def kills(node: Sequence[Container], leak: Container, backend: Backend = with_score_adj) -> list[Container]:
     """Let `leak` take all free memory until it is killed. Return the killed containers in order."""
     others, killed = list(node), []
     while True:
         grown = replace(leak, used=TOTAL - sum(each.used for each in others))
-        values = adjustments([*others, grown]) if agent else {}
-        victim = max([*others, grown], key=lambda each: points(each.used, values.get(each, each.native), TOTAL))
+        victim = backend([*others, grown])
         if victim is grown:
             return [*killed, leak]
         others.remove(victim)
@@ -83,6 +109,7 @@ def annotated(base: Container, priority: int) -> Container:
         ([DNS, annotated(DATABASE, 199), WEB], host_program(), "web host"),
         ([DNS, annotated(DATABASE, -80)], WEB, "database web"),
         ([annotated(DNS, 300), DATABASE], container("proxy", "Burstable", 0, NODE_CRITICAL), "database dns proxy"),
+        ([host_program(0, 90), container("database", "Guaranteed", 850)], DNS, "host dns"),
         ([WEB], replace(DNS, native=1000), "web dns"),
     ],
 )
@@ -105,27 +132,49 @@ def containers(
         lambda node: [container(str(n), *each) for n, each in enumerate(node)]
     )
     leaks = st.lists(st.sampled_from([0, -250, -900, -999]).map(host_program), max_size=1)
-    return st.builds(lambda node, leak: [*node, *leak], drawn, leaks)
+    services = st.lists(st.builds(host_program, st.just(0), st.integers(1, 130), st.just("service")), max_size=2)
+    protected = st.lists(st.builds(host_program, st.just(-997), st.integers(300, 450), st.just("api")), max_size=1)
+    nodes = st.tuples(services, protected, drawn, leaks).map(lambda parts: [each for part in parts for each in part])
+    return nodes.filter(lambda node: sum(each.used for each in node) < TOTAL)
 
 
 UNANNOTATED = containers(st.none(), [-50, 0, 0, 199, 300, 300])
 ANNOTATED = containers(st.none() | st.sampled_from([IGNORED, 300]) | st.integers(-100, 299), [300])
 
 
+@each_backend
 @given(UNANNOTATED)
 def test_without_annotations_a_guaranteed_pod_that_survives_without_the_agent_survives_with_it(
+    backend: Backend,
     node: list[Container],
 ) -> None:
     *others, leak = node
-    only_with_the_agent = set(kills(others, leak)) - set(kills(others, leak, agent=False))
+    only_with_the_agent = set(kills(others, leak, backend)) - set(kills(others, leak, without_agent))
     assert not [each for each in only_with_the_agent if each.guaranteed and each != leak]
 
 
+@each_backend
+@given(ANNOTATED | UNANNOTATED)
+@example([host_program(0, 20), container("exporter", "Guaranteed", 2), annotated(WEB, 150)])
+def test_a_leaking_pod_takes_no_host_process_with_a_score_below_a_tenth(
+    backend: Backend, node: list[Container]
+) -> None:
+    *others, leak = node
+    assume(leak.priority_applies)
+    # docs/internals/oom-priority.md explains why the promise ends if a lowered critical pod meets a full node.
+    has_lowered_pod = any(effective_priority(node)(each.priority) < each.priority for each in node)
+    assume(backend is with_map or not has_lowered_pod or sum(each.used for each in others) <= 0.9 * TOTAL)
+    only_with_the_agent = set(kills(others, leak, backend)) - set(kills(others, leak, without_agent))
+    tenth = points(TOTAL // 10, 0, TOTAL)
+    assert not [each for each in only_with_the_agent if not each.priority_applies and score(each) < tenth]
+
+
+@each_backend
 @given(ANNOTATED)
-def test_annotated_pods_die_in_order_whatever_leaks(node: list[Container]) -> None:
+def test_annotated_pods_die_in_order_whatever_leaks(backend: Backend, node: list[Container]) -> None:
     *others, leak = node
     running = {each for each in node if each.priority_applies and not isinstance(each.priority, AutomaticPriority)}
-    for victim in filter(running.__contains__, kills(others, leak)):
+    for victim in filter(running.__contains__, kills(others, leak, backend)):
         assert victim.priority == min(each.priority for each in running)
         running.remove(victim)
 
@@ -167,6 +216,12 @@ def test_the_explanation_has_the_order_of_the_agent_and_says_why_a_priority_was_
     lines = explain([DNS, WEB, DATABASE], TOTAL).splitlines()
     assert [line.split()[1] for line in lines[2:5]] == ["web", "dns", "database"]
     assert lines[6:8] == ["Lowered, so that a Guaranteed pod keeps its protection:", "  dns: from 300 to 0"]
+
+
+def test_the_explanation_for_the_map_has_the_order_of_the_map() -> None:
+    opted_out = container("opted-out", "BestEffort", 10, "", IGNORED)
+    lines = explain([DNS, WEB, DATABASE, opted_out], TOTAL, uses_map=True).splitlines()
+    assert [line.split()[1] for line in lines[2:6]] == ["opted-out", "dns", "web", "database"]
 
 
 @given(UNANNOTATED, st.sampled_from([-50, 0]))
