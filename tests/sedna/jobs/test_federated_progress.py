@@ -37,7 +37,7 @@ def status(job: Any, pods: list[Any], *, problem: Problem | None, now: str) -> A
     observed = Observed({POD: {pod.name: pod for pod in pods}})
     workloads = workloads_of(job, workers(job, JobOptions()), POD)
     return FEDERATED_LEARNING.lifecycle.status(
-        JobSnapshot(job, workloads, ResolvedReferences(), observed, now, problem)
+        JobSnapshot(job, workloads, ResolvedReferences(), observed, now), problem
     )
 
 

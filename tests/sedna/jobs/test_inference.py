@@ -250,7 +250,7 @@ def test_limits_become_an_autoscaler_of_the_deployment() -> None:
 def state(*deployments: Any, pods: Any = (), problem: Any = None, job: Any = None) -> Any:
     job = job or make.inference_service()
     observed = Observed({DEPLOYMENT: {deployment.name: deployment for deployment in deployments}}, pods=pods)
-    return status(JobSnapshot(job, make.workloads(JOINT_INFERENCE, job), ResolvedReferences(), observed, NOW, problem))
+    return status(JobSnapshot(job, make.workloads(JOINT_INFERENCE, job), ResolvedReferences(), observed, NOW), problem)
 
 
 def said(change: Any, type: str) -> tuple[Any, ...]:

@@ -76,9 +76,9 @@ class LearnsInRounds(Lifecycle):
 
         If a missing Model or Dataset is needed only for training or evaluation, the inference worker still starts.
         """
-        if snapshot.problem is not None:
-            return Plan(problem=snapshot.problem, adopt=False)
-        job, workloads, found, observed = snapshot.job, snapshot.workloads, snapshot.references, snapshot.observed
+        if snapshot.spec_problem is not None:
+            return Plan(problem=snapshot.spec_problem, adopt=False)
+        job, workloads, found, observed = snapshot.job, snapshot.to_run, snapshot.references, snapshot.observed
         lacking = check_references(job, [workload.worker for workload in workloads], found)
         # A job that was started by Sedna's Global Manager has conditions in that manager's format, until the method
         # `status` converts them. The conversion can change the workers' spec hashes, which decide whether a pod is up
@@ -104,11 +104,11 @@ class LearnsInRounds(Lifecycle):
         waits = combine([*problems.values(), *old, *desired_children.names_taken(manifests, observed, job)])
         return Plan({POD: desired}, lacking or waits, requeue_after, model_status=_model_status(job, found))
 
-    def status(self, snapshot: JobSnapshot) -> StatusChange:
+    def status(self, snapshot: JobSnapshot, problem: Problem | None) -> StatusChange:
         """Return the status with the job's next state, or with the reason why the job is waiting."""
         job, found, now = snapshot.job, snapshot.references, snapshot.now
-        problem = snapshot.problem or check_upload(job, found)
-        inputs = _step_inputs(snapshot)
+        inputs = _step_inputs(snapshot, is_blocked=problem is not None)
+        problem = problem or check_upload(job, found)
         conditions = job.conditions
         events: list[StatusEvent] = []
         if not history.is_inherited(conditions):
@@ -246,8 +246,8 @@ def _pods(
     return {name: pod for name, pod in desired.items() if name in live or not deletes}
 
 
-def _step_inputs(snapshot: JobSnapshot) -> RoundInputs:
-    job, workloads, found = snapshot.job, snapshot.workloads, snapshot.references
+def _step_inputs(snapshot: JobSnapshot, *, is_blocked: bool) -> RoundInputs:
+    job, workloads, found = snapshot.job, snapshot.to_run, snapshot.references
     current, pod = _current(job, workloads), _current_pod(snapshot)
     at_work = state(job.conditions)[1] in stages.AT_WORK
     if pod is not None and current is not None and at_work and not _is_up_to_date(pod, current, job):
@@ -261,7 +261,7 @@ def _step_inputs(snapshot: JobSnapshot) -> RoundInputs:
     return replace(
         round_inputs(job, [workload.worker for workload in workloads], found),
         generation=job.generation,
-        blocked=snapshot.problem is not None,
+        blocked=is_blocked,
         worker=None if pod is None else pod_state(pod),
         failure=failed,
         unfit=check_results(job, found),
@@ -276,7 +276,7 @@ def _current(job: Job[Any], workloads: Sequence[Workload]) -> Workload | None:
 
 
 def _current_pod(snapshot: JobSnapshot) -> Object | None:
-    current = _current(snapshot.job, snapshot.workloads)
+    current = _current(snapshot.job, snapshot.to_run)
     return None if current is None else snapshot.observed.of(POD).get(current.name)
 
 
@@ -388,14 +388,14 @@ def _worker_problem(snapshot: JobSnapshot) -> Problem | None:
     """Return why the workers are not running, or None if no reason is known."""
     job, observed = snapshot.job, snapshot.observed
     pods = list(observed.of(POD).values())
-    current = {each.spec_hash for each in snapshot.workloads if each.name not in snapshot.replacements.behind}
+    current = {each.spec_hash for each in snapshot.to_run if each.name not in snapshot.replacements.behind}
     blockers = [
         replace(blocker, is_outdated=labels.spec_hash_of(pod, job.kind) not in current)
         for pod in pods
         if (blocker := pod_problem(pod)) is not None
     ]
     waits = [detail for pod in pods if (detail := pending_message(pod))]
-    for workload in snapshot.workloads:
+    for workload in snapshot.to_run:
         if not any(pod_state(pod) in (PodState.RUNNING, PodState.SUCCEEDED) for pod in observed.pods_of(workload, job)):
             blockers += filter(None, [observed.evictions.problem(workload)])
             waits += map(lingering_message, observed.lost_beside(workload, job))

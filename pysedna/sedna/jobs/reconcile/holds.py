@@ -29,7 +29,7 @@ def adjusted(deployment: Mapping[str, Any], workload: Workload, observed: Observ
 
 def held(snapshot: JobSnapshot) -> Iterator[tuple[Object, Mapping[str, Any]]]:
     """Yield each existing Deployment that `adjusted` changes, together with the changed Deployment."""
-    for workload in snapshot.workloads:
+    for workload in snapshot.to_run:
         live = snapshot.observed.of(DEPLOYMENT).get(workload.name)
         if live is None or live.deletion_timestamp is not None:
             continue

@@ -112,7 +112,7 @@ def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
         if key in changed or in_job[key].commit:
             found = _with_object(found, key, location, in_job[key].commit)
     if changed and (problem := check_size([workload.worker for workload in snapshot.workloads], found)):
-        return replace(snapshot, problem=problem)
+        return replace(snapshot, spec_problem=problem)
     usable = _locations(every, found) if changed else current
     known = {key: location for key, location in started.items() if location is not None and key in usable}
     # Each pod has an annotation with the locations of the Models and Datasets that the pod uses. That annotation is

@@ -205,15 +205,15 @@ def _failure(limits: Limits, tries: Attempts, failed: Sequence[Object], left: fl
     return None
 
 
-def status(snapshot: JobSnapshot, types: ConditionTypes) -> StatusChange:
+def status(snapshot: JobSnapshot, problem: Problem | None, types: ConditionTypes) -> StatusChange:
     """Compute the status of a job."""
     job, now = snapshot.job, snapshot.now
     if types.is_finished(job.conditions):
         change = _final_status(job, snapshot.observed, types, now)
     else:
         progress = Progress(snapshot)
-        change = _status_of_run(snapshot, progress, types)
-        change = replace(change, fields={**change.fields, **_input_fields(snapshot, progress)})
+        change = _status_of_run(snapshot, problem, progress, types)
+        change = replace(change, fields={**change.fields, **_input_fields(snapshot, problem, progress)})
     return replace(change, verdict=_final_verdict(change.conditions, types) or change.verdict)
 
 
@@ -227,20 +227,22 @@ def _final_verdict(conditions: Sequence[Condition], types: ConditionTypes) -> ve
     return verdicts.failed_with(Problem(end.get("reason") or FAILED, end.get("message", "")))
 
 
-def _input_fields(snapshot: JobSnapshot, progress: Progress) -> dict[str, Any]:
+def _input_fields(snapshot: JobSnapshot, problem: Problem | None, progress: Progress) -> dict[str, Any]:
     """Return the status fields `inputs` and `models`. Both are left unchanged while no worker has a pod."""
-    has_pods = len(progress.missing) < len(progress.workloads) or (snapshot.problem is None and progress.starting)
+    has_pods = len(progress.missing) < len(progress.workloads) or (problem is None and progress.starting)
     fields = {"inputs": snapshot.run_inputs, "models": downloaded_models(progress.pods.values(), snapshot.job.kind)}
     return fields if has_pods else {}
 
 
-def _status_of_run(snapshot: JobSnapshot, progress: Progress, types: ConditionTypes) -> StatusChange:
+def _status_of_run(
+    snapshot: JobSnapshot, problem: Problem | None, progress: Progress, types: ConditionTypes
+) -> StatusChange:
     job, now = snapshot.job, snapshot.now
     if progress.complete:
         return _success_status(job, progress, types, now)
     if progress.failure is not None:
         return _failure_status(job, progress, progress.failure, types, now)
-    change = _active_status(job, progress, types, snapshot.problem, now)
+    change = _active_status(job, progress, types, problem, now)
     away = away_from_dataset(replace(snapshot, workloads=progress.workloads))
     for type, warning in ((INPUTS_CHANGED, snapshot.outdated), (AWAY_FROM_DATASET, away)):
         conditions, events = report(change.conditions, type, warning, now=now)

@@ -74,16 +74,15 @@ class Lifecycle(ABC):
     def plan(self, snapshot: JobSnapshot) -> Plan:
         """Return the plan, which says which children are desired now.
 
-        :param snapshot: the state of a job that is not being deleted. `snapshot.problem` says what is wrong with the
-            job's spec, if anything.
+        :param snapshot: the state of a job that is not being deleted.
         """
 
     @abstractmethod
-    def status(self, snapshot: JobSnapshot) -> StatusChange:
+    def status(self, snapshot: JobSnapshot, problem: Problem | None) -> StatusChange:
         """Return what the status should say, including the verdict.
 
-        :param snapshot: the state of the job, including its latest status. `snapshot.problem` says why a worker cannot
-            be created, if there is such a worker.
+        :param snapshot: the state of the job, including its latest status.
+        :param problem: why a worker cannot be created or replaced, according to the plan or to the API server.
         """
 
     def reject(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
@@ -137,7 +136,7 @@ class RunsToCompletion(Lifecycle):
         if progress.failure or progress.complete:
             return Plan()
         manifests, problems = snapshot.manifests(progress.workloads)
-        problem = snapshot.problem or combine(list(problems.values()))
+        problem = snapshot.spec_problem or combine(list(problems.values()))
         if problem is not None:
             return Plan(problem=problem if progress.missing else None, requeue_after=progress.left)
         later = set(progress.missing if progress.delay else progress.queued) - progress.pods.keys()
@@ -168,8 +167,8 @@ class RunsToCompletion(Lifecycle):
             return Plan(pods)
         return Plan(pods, requeue_after=left) if (left := end + kept - now) > 0 else Plan(is_expired=True)
 
-    def status(self, snapshot: JobSnapshot) -> StatusChange:
-        return job_status.status(snapshot, self.types)
+    def status(self, snapshot: JobSnapshot, problem: Problem | None) -> StatusChange:
+        return job_status.status(snapshot, problem, self.types)
 
     def pause(self, conditions: Sequence[Condition], now: str) -> StatusChange:
         if self.types.is_finished(conditions):
@@ -187,9 +186,9 @@ class KeepsRunning(Lifecycle):
     has_sites: bool = True
 
     def plan(self, snapshot: JobSnapshot) -> Plan:
-        job, workloads, observed = snapshot.job, snapshot.workloads, snapshot.observed
-        if snapshot.problem is not None:
-            return Plan(problem=snapshot.problem)
+        job, workloads, observed = snapshot.job, snapshot.to_run, snapshot.observed
+        if snapshot.spec_problem is not None:
+            return Plan(problem=snapshot.spec_problem)
         manifests, unbuilt = snapshot.manifests(workloads)
         missing = [workload.name for workload in workloads if not _is_current(workload, observed, job)]
         problems = {name: unbuilt[name] for name in missing if name in unbuilt} | dict(snapshot.replacements.problems)
@@ -208,8 +207,8 @@ class KeepsRunning(Lifecycle):
         }
         return Plan({**manifests, **desired}, problem)
 
-    def status(self, snapshot: JobSnapshot) -> StatusChange:
-        return service_status.status(snapshot)
+    def status(self, snapshot: JobSnapshot, problem: Problem | None) -> StatusChange:
+        return service_status.status(snapshot, problem)
 
     def pause(self, conditions: Sequence[Condition], now: str) -> StatusChange:
         conditions = set_condition(conditions, RUNNING, "Unknown", now=now, reason=PAUSE.reason, message=PAUSE.message)

@@ -54,7 +54,7 @@ def _terminating(snapshot: JobSnapshot) -> list[tuple[Object, float]]:
     """Return each terminating pod with the seconds until the pod counts as lost."""
     observed, kind = snapshot.observed, snapshot.job.kind
     sites: dict[str, set[str]] = {}
-    for workload in snapshot.workloads:
+    for workload in snapshot.to_run:
         if workload.kind == POD and workload.worker.at_edge:
             sites.setdefault(workload.worker.type, set()).add(workload.node)
     result = []

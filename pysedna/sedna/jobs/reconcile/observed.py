@@ -156,6 +156,7 @@ class SiteRecord:
 class Replacements:
     """The state of the workers that serve requests. Workers are identified by the names of their workloads.
 
+    :param chosen: the workloads that run now in place of the workloads that the spec asks for.
     :param held: the workers whose pod or Deployment must be left exactly as it is.
     :param behind: the workers that do not run the job's current spec. The version of the Model does not matter here.
     :param problems: why a worker does not run the job's current spec with the current version of its Model.
@@ -164,6 +165,7 @@ class Replacements:
     :param requeue_after: the seconds until the next deadline or retry.
     """
 
+    chosen: Mapping[str, Workload] = field(default_factory=dict)
     held: Set[str] = frozenset()
     behind: Set[str] = frozenset()
     problems: Mapping[str, Problem] = field(default_factory=dict)
@@ -180,9 +182,7 @@ class JobSnapshot:
     :param references: the Models, Datasets and Secrets that the workloads refer to.
     :param observed: the children that exist.
     :param now: the current time in RFC 3339 format.
-    :param problem: what keeps workers from being created. When the snapshot is passed to `Lifecycle.plan`, the problem
-        is a mistake in the spec. When it is passed to `Lifecycle.status`, the problem is whatever kept the desired
-        children from being created.
+    :param spec_problem: a mistake in the spec, because of which no worker is created or replaced.
     :param outdated: a warning that lists the Models and Datasets that were edited after the job's workers had started.
         `references` holds these objects as they were before the edit.
     :param run_inputs: the value for `status.inputs`, which records the Models and Datasets that the workers started
@@ -197,12 +197,17 @@ class JobSnapshot:
     references: ResolvedReferences
     observed: Observed
     now: str
-    problem: Problem | None = None
+    spec_problem: Problem | None = None
     outdated: Problem | None = None
     run_inputs: Mapping[str, Any] | None = None
     workload_kind: GroupVersionKind = POD
     replacements: Replacements = field(default_factory=Replacements)
     reserved_accounts: Sequence[str] = ()
+
+    @property
+    def to_run(self) -> list[Workload]:
+        """The workloads that should run now. A site may have to keep an old template, or go back to that template."""
+        return [self.replacements.chosen.get(workload.name, workload) for workload in self.workloads]
 
     def manifests(self, workloads: Sequence[Workload]) -> tuple[Children, dict[str, Problem]]:
         """Return the manifests for these workloads, and the problem of each workload whose manifest cannot be built."""
@@ -247,7 +252,7 @@ def edge_nodes(snapshot: JobSnapshot) -> Sequence[str]:
     """
     job = snapshot.job
     nodes: dict[str, None] = {}
-    for workload in snapshot.workloads:
+    for workload in snapshot.to_run:
         if not workload.worker.at_edge:
             continue
         named = workload.template["spec"].get("nodeName")

@@ -20,7 +20,7 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 
 def patches(snapshot: JobSnapshot) -> Iterator[tuple[Object, Mapping[str, Any]]]:
     """Yield each pod that needs a change, with a merge patch that applies only to this version of the pod."""
-    by_slot, kind = {workload.slot: workload for workload in snapshot.workloads}, snapshot.job.kind
+    by_slot, kind = {workload.slot: workload for workload in snapshot.to_run}, snapshot.job.kind
     for pods, patch_of in ((snapshot.observed.pods, _catch_up), (snapshot.observed.lost, _release)):
         for pod in pods:
             workload = by_slot.get(labels.slot_of(pod.labels, kind))
@@ -35,7 +35,7 @@ def evicted_pods_to_delete(snapshot: JobSnapshot) -> list[Object]:
     A ReplicaSet replaces an evicted pod but never deletes it, so repeated evictions would pile up pods.
     """
     observed, result = snapshot.observed, []
-    for workload in snapshot.workloads:
+    for workload in snapshot.to_run:
         if workload.kind == DEPLOYMENT:
             pods = [pod for pod in observed.pods_of(workload, snapshot.job) if pod_state(pod) is PodState.EVICTED]
             result += sorted(pods, key=lambda pod: (str(pod.creation_timestamp), pod.name))[:-1]

@@ -98,7 +98,7 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> tuple[JobSnap
 
 def needs_new_template(snapshot: JobSnapshot) -> bool:
     """Return whether a worker with downloads has to be created or replaced, so that `with_admitted_cache` matters."""
-    return any(not _has_template(workload, snapshot) for workload in snapshot.workloads if _may_download(workload))
+    return any(not _has_template(workload, snapshot) for workload in snapshot.to_run if _may_download(workload))
 
 
 def _is_cache_at_fault(

@@ -126,18 +126,17 @@ def _renumbered(snapshot: JobSnapshot) -> set[str]:
 
 
 def _with_results(snapshot: JobSnapshot, results: list[_Result], retry_after: float | None = None) -> JobSnapshot:
-    chosen = {result.given.name: result.workload for result in results}
     waits = [retry_after, worker_health.requeue_after(snapshot), *(result.requeue_after for result in results)]
     replacements = Replacements(
-        held={name for name, workload in chosen.items() if workload is None},
+        chosen={result.given.name: result.workload for result in results if result.workload is not None},
+        held={result.given.name for result in results if result.workload is None},
         behind={result.given.name for result in results if result.is_behind},
         problems={result.given.name: result.problem for result in results if result.problem is not None},
         download_pods={name: pod for result in results for name, pod in result.download_pods.items()},
         records=[result.record for result in results],
         requeue_after=min((wait for wait in waits if wait is not None), default=None),
     )
-    workloads = [chosen.get(workload.name) or workload for workload in snapshot.workloads]
-    return replace(snapshot, workloads=workloads, replacements=replacements)
+    return replace(snapshot, replacements=replacements)
 
 
 class _SiteView:

@@ -56,11 +56,11 @@ class _State:
     blocker: Problem | None = None
 
 
-def status(snapshot: JobSnapshot) -> StatusChange:
+def status(snapshot: JobSnapshot, problem: Problem | None) -> StatusChange:
     """Compute the status of a service."""
-    job, observed, problem, now = snapshot.job, snapshot.observed, snapshot.problem, snapshot.now
+    job, observed, now = snapshot.job, snapshot.observed, snapshot.now
     behind = snapshot.replacements.behind
-    states = [_state(job, workload, observed, workload.name in behind) for workload in snapshot.workloads]
+    states = [_state(job, workload, observed, workload.name in behind) for workload in snapshot.to_run]
     blockers = [
         replace(state.blocker, message=f"{state.worker} worker: {state.blocker.message}")
         for state in states

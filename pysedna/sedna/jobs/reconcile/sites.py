@@ -15,6 +15,7 @@ from pysedna.controller import Context, FailedWrite, Manager
 from pysedna.sedna.api.common import MODEL
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile import record_store, rollouts
+from pysedna.sedna.jobs.reconcile.decision import Choice
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, SiteRecord
 from pysedna.sedna.jobs.reconcile.pod_warnings import PodWarnings
 from pysedna.sedna.jobs.reconcile.preparation import DryRun
@@ -38,9 +39,7 @@ class Sites:
         found = self._rollouts(job.namespace, models, context)
         return replace(observed, records=records, rollouts=found, warnings=warnings)
 
-    def roll_out(
-        self, snapshot: JobSnapshot, dry_run: DryRun, context: Context
-    ) -> tuple[JobSnapshot, FailedWrite | None]:
+    def roll_out(self, snapshot: JobSnapshot, dry_run: DryRun, context: Context) -> Choice:
         """Store the next records of a job's sites, and return the result of `rollouts.with_rollout`.
 
         If a record cannot be stored, the workers stay as the stored records say, and the failed write is returned too.
@@ -51,10 +50,10 @@ class Sites:
                 _save(context, job, record)
             except InformersError as error:
                 failed = FailedWrite("update", REVISION.kind, ObjectKey(job.namespace, record.name), error, False)
-                return rollouts.as_recorded(replace(snapshot, references=chosen.references)), failed
+                return Choice(rollouts.as_recorded(replace(snapshot, references=chosen.references)), failed)
             if record.warning is not None:
                 self._recorder.event(job, "Warning", record.warning.reason, record.warning.message)
-        return chosen, None
+        return Choice(chosen, requeue_after=self.warnings.requeue_after(job.key))
 
     def pause(self, job: Object, context: Context) -> None:
         """Record that the workers of a paused or invalid job cannot be replaced, so that no rollout waits for them."""
@@ -85,7 +84,9 @@ def earlier_secrets(observed: Observed) -> list[Input]:
 def obsolete_records(snapshot: JobSnapshot) -> list[Object]:
     """Return the records of workers that a valid spec no longer has."""
     needed = {record.name for record in snapshot.replacements.records}
-    return [each for name, each in snapshot.observed.records.items() if name not in needed and snapshot.problem is None]
+    return [
+        each for name, each in snapshot.observed.records.items() if name not in needed and not snapshot.spec_problem
+    ]
 
 
 def _save(context: Context, job: Object, record: SiteRecord) -> None:
