@@ -19,6 +19,7 @@ from leaderelection.caches import Cache
 from leaderelection.clock import WAKE_INTERVAL
 from leaderelection.config import Config
 from leaderelection.elector import LeaderElector
+from leaderelection.errors import NotLeading
 from leaderelection.leadership import ElectionEvent, Leadership
 from leaderelection.lock import Lock
 from leaderelection.metrics import ElectorMetricsProvider
@@ -84,7 +85,7 @@ async def lead(
         while not stop.is_set() and (worker.last_term is None or worker.last_term.lost):
             elector.run(stop)
 
-    await _run_on_thread(compete, f"elector {elector.name}")
+    await _run_on_thread(compete, f"elector {elector.name}", on_cancel=worker.cancel)
 
 
 class _TaskWorker:
@@ -96,7 +97,12 @@ class _TaskWorker:
         self._work = work
         self._loop = asyncio.get_running_loop()
         self._context = contextvars.copy_context()
+        self._must_stop = asyncio.Event()
         self.last_term: Leadership | None = None
+
+    def cancel(self) -> None:
+        """Cancel the coroutine of the current term, if there is one. Called on the event loop."""
+        self._must_stop.set()
 
     def run(self, leadership: Leadership) -> None:
         """Run the coroutine for one term, and raise its exception. Called on the elector's worker thread."""
@@ -104,11 +110,20 @@ class _TaskWorker:
 
         self.last_term = leadership
         must_stop, has_ended = asyncio.Event(), threading.Event()
+        self._must_stop = must_stop
         tasks: list[asyncio.Task[None]] = []
 
         async def work() -> None:
-            if not leadership.stop.is_set():  # the term might have ended while the event loop was blocked
-                await self._work(leadership)
+            try:
+                if not leadership.stop.is_set():  # the term might have ended while the event loop was blocked
+                    await self._work(leadership)
+            except asyncio.CancelledError as error:
+                if not tasks[0].cancelling():
+                    raise RuntimeError("the leader's coroutine has awaited something that was cancelled") from error
+            except ExceptionGroup as group:
+                if group.split(NotLeading)[1] is None:  # `guard` has raised inside a TaskGroup
+                    leadership.guard()
+                raise
 
         # When a program ends, `asyncio.run` cancels all tasks, and one more cancellation would interrupt the cleanup of
         # `work`. This function is a task too, so it is cancelled with the others and does not cancel `work` again.
@@ -137,7 +152,7 @@ class _TaskWorker:
                 raise RuntimeError("the event loop was closed while the leader's coroutine was running")
 
 
-async def _run_on_thread(function: Callable[[threading.Event], None], name: str) -> None:
+async def _run_on_thread(function: Callable[[threading.Event], None], name: str, on_cancel: Callable[[], None]) -> None:
     """Call ``function(stop)`` on a new thread. If this call is cancelled, set `stop` and wait for the function."""
     import asyncio
     from concurrent.futures import Future
@@ -160,7 +175,10 @@ async def _run_on_thread(function: Callable[[threading.Event], None], name: str)
             await asyncio.wait([ended])
         except asyncio.CancelledError as error:
             cancellation = error
-            stop.set()
+            # The cancellation must come first. A coroutine that saw `leadership.stop` would begin its cleanup, and a
+            # later cancellation would interrupt that cleanup.
+            on_cancel()
+            asyncio.get_running_loop().call_soon(stop.set)
     ended.result()
     if cancellation is not None:
         raise cancellation

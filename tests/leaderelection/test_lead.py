@@ -134,3 +134,49 @@ def test_no_thread_of_the_election_keeps_the_process_alive(lock):
         assert {thread.daemon for thread in set(threading.enumerate()) - before} == {True}
 
     asyncio.run(lead(lock, "a", work, CONFIG))
+
+
+def test_a_busy_coroutine_is_cancelled_before_it_can_see_the_stop_event(lock):
+    started, cleanups = asyncio.Event(), []
+
+    async def work(leadership):
+        started.set()
+        try:
+            while not leadership.stop.wait(0.05):
+                await asyncio.sleep(0)
+        finally:
+            cleanups.append(await renewals(lock))
+
+    async def main():
+        leading = asyncio.create_task(lead(lock, "a", work, CONFIG))
+        await started.wait()
+        leading.cancel()
+        await asyncio.wait([leading])
+
+    asyncio.run(main())
+    assert len(cleanups) == 1
+
+
+def test_a_cancellation_of_something_else_is_a_failure(lock):
+    async def work(leadership):
+        (other := asyncio.Future()).cancel()
+        await other
+
+    with pytest.raises(WorkerFailed, match="something that was cancelled"):
+        asyncio.run(lead(lock, "a", work, CONFIG))
+
+
+def test_a_guard_inside_a_task_group_does_not_make_a_lost_lease_a_failure(lock):
+    terms = []
+
+    async def work(leadership):
+        terms.append(leadership)
+        if len(terms) == 1:
+            lock.write(replace(lock.record, holder="b"))
+            leadership.stop.wait()
+            lock.write(replace(lock.record, holder=""))
+            async with asyncio.TaskGroup():
+                leadership.guard()
+
+    asyncio.run(lead(lock, "a", work, CONFIG))
+    assert len(terms) == 2
