@@ -160,7 +160,7 @@ class Client:
 
         The new client opens its own connections. Before each request, it calls the ``refresh_api_key_hook`` of
         `api_client`, and reads the current token and default headers. If that hook is async, call this method in a
-        coroutine: the hook then runs on the same event loop.
+        coroutine: the hook then runs on the same event loop. A request that blocks this loop uses the old token.
 
         When the official client loads a kubeconfig, it discards the namespace and the impersonation fields (``as`` and
         so on). The requests of the new client therefore run with the permissions of the authenticated user. To

@@ -136,7 +136,9 @@ class _AsyncAuth:
             self._refresh = self._start(result) if inspect.iscoroutine(result) else None
         if self._refresh is not None and not is_urgent() and _running_loop() is not self._loop:
             with suppress(TimeoutError):
-                self._refresh.result(self._patience.left())
+                self._refresh.exception(self._patience.left())  # only waits
+            if self._refresh.done():
+                self._refresh.result()
         without_hook = copy.copy(configuration)
         without_hook.refresh_api_key_hook = None
         try:
