@@ -22,6 +22,7 @@ PUBLIC_MODULES = re.findall(r"automodule:: (\S+)(?<!errors)$", REFERENCE, re.MUL
 FRONT_DOORS = {"pysedna", "pysedna.testing"}
 LOW_LEVEL_EXAMPLES = {
     "network_partition",
+    "fastapi_service.py",
     "official_client.py",
     "pod_queue.py",
     "pod_watcher.py",

@@ -68,6 +68,12 @@ def check_pickle_protocol(protocol: SupportsIndex) -> None:
 
 
 def _reject_change(*arguments: Any, **keywords: Any) -> NoReturn:
+    """Reject the change.
+
+    :param arguments: ignored
+    :param keywords: ignored
+    :raises TypeError: always
+    """
     raise TypeError("the fields of an Object are read-only: change a copy from copy.deepcopy(value) instead")
 
 
