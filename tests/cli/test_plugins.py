@@ -88,7 +88,7 @@ def test_crds_prints_the_definition_of_a_plug_in_in_the_category_of_sedna(instal
 
 
 def test_what_a_plug_in_prints_does_not_end_up_among_the_definitions(install: Install) -> None:
-    install(SOURCE + "print('loaded')")
+    install(SOURCE + "print('loaded', flush=True)")
     result = run("crds")
     assert result.stdout.startswith(("---", "apiVersion"))
     assert "loaded" in result.stderr

@@ -72,7 +72,7 @@ def test_an_urgent_request_does_not_wait_while_another_runs_the_hook_of_the_offi
         if threading.current_thread().name.startswith("worker"):
             refreshing.set()
             finish.wait(TIMEOUT)
-            configuration.api_key["BearerToken"] = "Bearer new"
+            configuration.api_key = dict.fromkeys(configuration.api_key, "Bearer new")
 
     with (
         from_official(host=server.url, refresh_api_key_hook=refresh) as client,
