@@ -286,7 +286,8 @@ def site(name: str, millicores: int) -> dict[str, Any]:
 
 def test_a_good_model_reaches_all_sites_of_a_full_node_and_a_bad_model_stops_only_one(node: Node, store: str) -> None:
     def ship(model: str) -> None:
-        named = {"apiVersion": "sedna.io/v1alpha1", "kind": "Model", "metadata": {"name": "fleet"}}
+        metadata = {"name": "fleet", "annotations": {"sedna.io/min-ready-seconds": "10"}}
+        named = {"apiVersion": "sedna.io/v1alpha1", "kind": "Model", "metadata": metadata}
         node.apply({**named, "spec": {"url": f"{store}/{model}", "format": "txt"}})
 
     def log() -> list[str]:

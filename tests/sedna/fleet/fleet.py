@@ -16,7 +16,7 @@ from pysedna.controller import Manager
 from pysedna.sedna.api.common import MODEL
 from pysedna.sedna.jobs.rollouts.progress import Progress, progress_of
 from pysedna.sedna.jobs.rollouts.records import RECORD, REVISION, read_rollout, read_site, rollout_name
-from pysedna.sedna.jobs.rollouts.site import DEADLINE
+from pysedna.sedna.jobs.rollouts.site import DEADLINE, MIN_READY
 from pysedna.testing import BinariesMissingError, ControlPlane
 from tests.sedna.fleet.kubelets import HEARTBEAT_SECONDS, Change, Kubelets
 from tests.sedna.fleet.managers import Managers
@@ -50,7 +50,8 @@ class Fleet:
         """Create the Models and the services. The edge worker of every tenth site has no readiness probe."""
         self.client.resource("v1", "Namespace").create({"metadata": {"name": SHARED.namespace}})
         shared = make.model(SHARED.name, url)
-        shared["metadata"]["annotations"] = {DEADLINE: "7200"}  # a test may keep a new worker from starting for long
+        # A test may keep a new worker from starting for long.
+        shared["metadata"]["annotations"] = {DEADLINE: "7200", MIN_READY: "2"}
         for model in (shared, make.model("big")):
             self.client.resource(MODEL).create(model)
         for site in self.sites:
@@ -129,7 +130,7 @@ def running_fleet(size: int, definitions: list[Any], folder: Path) -> Iterator[F
         nodes = Manager(plane.client, name="nodes", http=None)
         fleet = Fleet(plane, sites, Kubelets(nodes, ["cloud", *sites]), Managers(plane))
         stack.enter_context(RunningManager(nodes))
-        stack.callback(lambda: print(f"{fleet.managers.kills} kills, {fleet.managers.cpu_seconds:.0f} s of CPU time"))
+        stack.callback(print, fleet.managers)
         stack.callback(fleet.managers.stop)
         everything = ("get", "models,controllerrevisions,jointinferenceservices,pods", "--output=yaml")
         stack.callback(lambda: (folder / "objects.yaml").write_text(fleet.kubectl.output(*everything)))

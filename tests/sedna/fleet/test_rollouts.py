@@ -5,6 +5,7 @@ Whether a site is down, and which model it serves, is judged by what its simulat
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 import subprocess
@@ -23,6 +24,7 @@ pytestmark = pytest.mark.kube
 FIRST, GOOD, EXPIRED, CRASHING = (
     f"https://store.example/{name}.pb?signature=secret" for name in ("first", "good", "expired", "crashing")
 )
+SITES = int(os.environ.get("FLEET_SITES", "200"))
 KEPT = "the old worker is kept"
 
 
@@ -31,7 +33,7 @@ KEPT = "the old worker is kept"
     [
         pytest.param(8, True, id="8 sites"),
         pytest.param(8, False, id="8 sites with Sedna's CRDs", marks=pytest.mark.fleet),
-        pytest.param(200, True, id="200 sites", marks=[pytest.mark.fleet, pytest.mark.timeout(7200)]),
+        pytest.param(SITES, True, id=f"{SITES} sites", marks=[pytest.mark.fleet, pytest.mark.timeout(36 * SITES)]),
     ],
 )
 def test_a_good_model_reaches_all_sites_and_a_bad_edit_stops_at_most_one(
@@ -75,7 +77,7 @@ class Scene:
             assert (fleet.serving(GOOD), fleet.serving(FIRST)) == (online, offline)
             assert [change.url for change in changes()[:2]] == [None, GOOD], "the second wave began too early"
             assert len(changes()) == 2 * len(online), "a site was restarted twice"
-            self.expect_columns("True", "Usable", f"{len(online)}/{len(self.all)}", "Complete")
+            self.expect_columns("True", "Usable", f"{len(online)}/{len(self.all)}", str(len(online)), "Complete")
         with fleet.phase("the offline sites return", may_be_down=len(offline)):
             self.kubelets.offline = set()
             self.wait_for("Complete", GOOD, updated=len(self.all))
@@ -86,7 +88,7 @@ class Scene:
             self.kubelets.expired.add(EXPIRED)
             self.fleet.ship(EXPIRED)
             self.wait_until_all_sites_report("whether the URL has expired")
-            self.expect_columns("False", "DownloadFailed", f"0/{len(self.all)}", "Running")
+            self.expect_columns("False", "DownloadFailed", f"0/{len(self.all)}", str(len(self.all)), "Running")
             self.fleet.ship(GOOD)
             self.wait_until_no_site_reports_an_obstacle()
 
@@ -172,7 +174,7 @@ class Scene:
         site = self.halted_site()
         self.fleet.until(lambda: self.fleet.serving(GOOD) == self.all, "all sites serve the good model")
         self.fleet.until(lambda: self.fleet.reporting("went back") == {site}, f"{site} reports its rollback")
-        self.expect_columns("False", "RolloutHalted", f"0/{len(self.all)}", "Halted")
+        self.expect_columns("False", "RolloutHalted", f"0/{len(self.all)}", str(len(self.all)), "Halted")
         return site
 
     def halted_site(self) -> str:
@@ -193,10 +195,10 @@ class Scene:
         return site
 
     def expect_columns(self, *values: str) -> None:
-        """Wait until `kubectl get models` shows these values in the columns READY, REASON, SITES and ROLLOUT."""
+        """Wait until `kubectl get models` shows these values in the columns from READY to ROLLOUT."""
 
         def shown() -> list[str]:
-            return self.fleet.kubectl("get", "models", SHARED.name, "--no-headers").split()[1:5]
+            return self.fleet.kubectl("get", "models", SHARED.name, "--no-headers").split()[1:6]
 
         if self.has_status:
             self.fleet.until(lambda: shown() == [*values], f"kubectl get models shows {values}")

@@ -37,10 +37,9 @@ pytestmark = [
 Step = Callable[[FakeClient], None]
 ALL_FAULTS = bool(os.environ.get("ALL_FAULTS"))
 KEY = ObjectKey("ns", "a")
-RESTORE = "restore"  # a job does not take back workers that were restored with it, see docs/concepts/limits.md
 COUNTERS = [f"*.{labels.GENERATION}", f"*.{labels.ROLL}"]  # they depend on how many edits a child has seen
-# The records of rollouts remember earlier versions, and are named after the UIDs of their owners. Some of the faults
-# that only `make soak` injects therefore change the records on purpose.
+# The records of rollouts remember earlier versions. Some of the faults that only `make soak` injects therefore
+# change the records on purpose.
 IGNORED = [*COUNTERS, "ControllerRevision"] if ALL_FAULTS else COUNTERS
 REFERENCES = [make.model("model"), make.model("little"), make.dataset("data-0"), make.dataset("data-1")]
 # What edited names refer to. With a reference that is missing, the old workers stay on purpose.
@@ -129,7 +128,7 @@ class Scenario:
             quiet=70,
             workloads=False,
             ignore=[*IGNORED, *ignore],
-            skip=["unreached", RESTORE, *skip],  # each controller owns pods and Services, even if its kind has none
+            skip=["unreached", *skip],  # each controller owns pods and Services, even if its kind has none
             replay=None if ALL_FAULTS else sample,
             budget=math.inf,
             **options,
@@ -204,7 +203,7 @@ def check_example(
         reset=scenario.reset,
         quiet=70,
         ignore=[*IGNORED, *ignore],
-        skip=[*skip, RESTORE] if kind in JOB_KINDS else skip,
+        skip=skip,
         budget=20_000 if ALL_FAULTS else 1000,
         **options,
     )
@@ -243,7 +242,7 @@ def test_a_job_converges(kind: str) -> None:
         objects=REFERENCES,
         invariant=old_and_new_workers_never_meet,
         skip=["delete-child:5:*"],  # a finished job does not need its Service
-        sample="crash:1:2 down:2 lost-response:4:1 conflict:5:1",
+        sample="crash:1:2 down:2 restore:3 lost-response:4:1 conflict:5:1",
     )
 
 
@@ -271,7 +270,7 @@ def test_a_service_converges(kind: str) -> None:
         service.delete,
         objects=REFERENCES[:2],
         others=[finish_downloads],
-        sample="rejected:1:1 down:2 rejected:2:1 crash:3:1",
+        sample="rejected:1:1 restore:1 down:2 rejected:2:1 crash:3:1",
     )
 
 

@@ -215,19 +215,16 @@ def test_a_recreated_job_starts_no_worker_while_one_of_the_old_job_may_run(
     assert not old & {pod["metadata"]["uid"] for pod in running.pods().values()}
 
 
-def test_a_job_whose_predecessor_left_its_pods_behind_says_which_to_delete(running: FederatedScene) -> None:
+def test_a_job_takes_back_the_pods_that_its_predecessor_has_orphaned(running: FederatedScene) -> None:
+    before = {pod["metadata"]["uid"] for pod in running.pods().values()}
     for name in NAMES:  # what --cascade=orphan does
         running.cluster.patch(world.POD, name, {"metadata": {"ownerReferences": None}})
     running.cluster.delete(world.FL, "defects")
     running.job()
     running.settle()
-    assert "kubectl delete pod defects-train-1" in running.condition("Pending")["message"]
-    running.cluster.set_phase("defects-train-1", "Succeeded")
-    running.settle()
-    assert "Pod defects-train-1 already exists" in running.condition("Pending")["message"], "it has the name"
-    for name in NAMES:
-        running.cluster.delete(world.POD, name)
-    running.settle()
+    assert {pod["metadata"]["uid"] for pod in running.pods().values() if pod["metadata"]["ownerReferences"]} == before
+    (service,) = running.cluster.all(world.SERVICE)
+    assert service["spec"]["selector"].items() <= running.pods()[NAMES[0]]["metadata"]["labels"].items()
     assert running.status()["phase"] == "Running"
 
 

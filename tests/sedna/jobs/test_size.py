@@ -10,7 +10,7 @@ import pytest
 from pysedna.sedna.jobs import JobOptions, federated_learning, video_analytics
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.size import check_size
-from pysedna.sedna.jobs.reconcile import controller
+from pysedna.sedna.jobs.reconcile import observer
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 
@@ -45,7 +45,7 @@ CAUSES: dict[str, dict[str, Any]] = {
 
 @pytest.mark.parametrize("arguments", CAUSES.values(), ids=CAUSES)
 def test_a_job_that_is_too_large_is_not_expanded(arguments: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(controller, "workloads_of", lambda *_: pytest.fail("the job was expanded"))
+    monkeypatch.setattr(observer, "workloads_of", lambda *_: pytest.fail("the job was expanded"))
     cluster, _ = start(**arguments)
     assert_rejected(cluster)
     assert not cluster.all(world.POD)

@@ -11,7 +11,7 @@ from informers import Object
 from informers.objects import rfc3339
 from pysedna.sedna.jobs.children.references import Version
 from pysedna.sedna.jobs.rollouts import records
-from pysedna.sedna.jobs.rollouts.records import Failure, Halt, Revision, Rollout, Site, Ticket, Trial
+from pysedna.sedna.jobs.rollouts.records import Blocked, Failure, Halt, OnTrial, Revision, Rollout, Site, Ticket
 from pysedna.sedna.status.observe import job_of
 from pysedna.sedna.status.sites import rollouts_of, setbacks_of
 from pysedna.sedna.status.snapshot import Leader, Node, Server, Snapshot, ThisManager
@@ -43,11 +43,13 @@ class Fleet:
         *,
         container: Mapping[str, Any] | None = None,
         download: Object | None = None,
+        obstacle: str = "",
         **changes: Any,
     ) -> None:
         """Set the reason of a service's condition Pending, its pods, and the fields of its record."""
         good = Revision(spec_hash="old", version=OLD)
         site = Site(kind=JI, name=name, worker="edge", node=f"node-{name}", model="net", version=OLD, good=good)
+        site = replace(site, download=Blocked(cause=obstacle) if obstacle else None)
         self.sites[name] = site = replace(site, **{"state": "Serving", **changes})
         self.conditions[name] = [
             condition("Pending", str(bool(reason)), reason=reason, message=site.obstacle),
@@ -63,7 +65,7 @@ class Fleet:
 
     def replace(self, *names: str, **changes: Any) -> Fleet:
         """Give tickets to sites, whose new workers crash for now."""
-        trial = {"version": NEW, "ticket": TICKET, "trial": Trial(spec_hash="new"), "state": "Failing"}
+        trial = {"version": NEW, "stage": OnTrial(spec_hash="new", ticket=TICKET), "state": "Failing"}
         for name in names:
             self.put(name, container=CRASHING, **{**trial, **changes})
         self.rollout = replace(self.rollout, tickets={**self.rollout.tickets, **dict.fromkeys(names, TICKET)})
@@ -78,7 +80,7 @@ class Fleet:
             self.put(name, "RollbackFailed", container=CRASHING, failure=failure, state="Failing")
         else:
             self.put(name, "RolledBack", failure=failure)
-        halt = Halt(site=name, node=f"node-{name}", cause=CRASH, since=self.now - 120)
+        halt = Halt(record=name, kind=JI, site=name, node=f"node-{name}", failure=failure, since=self.now - 120)
         self.rollout = replace(self.rollout, halt=halt)
         return self
 

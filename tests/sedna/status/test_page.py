@@ -71,7 +71,7 @@ def test_a_model_has_one_entry_with_a_bar_which_moves_to_the_problems_in_a_halt(
     fleet = Fleet(200, time.time())
     page.open(fleet.update(*fleet.names[:50]).snapshot())
     assert page.title() == "All 200 jobs are healthy"
-    assert page.texts("#rollouts .progress") == ["50 of 200 sites updated, 150 waiting"]
+    assert page.texts("#rollouts .progress") == ["50 of 200 sites updated, 150 waiting; 200 serving"]
     updated, waiting = (
         page.browser.run(f"document.querySelector('.bar .{part}').offsetWidth") for part in ("updated", "waiting")
     )
@@ -79,7 +79,11 @@ def test_a_model_has_one_entry_with_a_bar_which_moves_to_the_problems_in_a_halt(
     page.snapshot = fleet.halt("site-77").snapshot()
     page.refresh()
     assert page.texts("#problems h3") == ["The rollout of Model net in ns is halted"]
-    assert page.texts(".progress") == page.texts("#problems .progress") == ["50 of 200 sites updated, 150 waiting"]
+    assert (
+        page.texts(".progress")
+        == page.texts("#problems .progress")
+        == ["50 of 200 sites updated, 150 waiting; 200 serving"]
+    )
     assert "site-77 on node node-site-77: container infer keeps exiting" in page.texts("#problems .message")[0]
     copied = page.browser.run("[...document.querySelectorAll('#problems [data-copy]')].map(one => one.dataset.copy)")
     resume = "kubectl annotate model net -n ns --field-manager=manual --overwrite sedna.io/resume=0a1b2c3d"

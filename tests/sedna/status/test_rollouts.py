@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from pysedna.sedna.jobs.rollouts.records import Failure, Revision, Trial
+from pysedna.sedna.jobs.rollouts.records import Failure, GoingBack, Revision
 from pysedna.sedna.status.diagnose import diagnose
 from pysedna.sedna.status.observe import job_of
 from pysedna.sedna.status.snapshot import Finding, to_json
@@ -43,7 +43,8 @@ def test_a_running_rollout_is_one_entry_with_a_bar_and_no_problem() -> None:
         "",
         f"{ROLLOUT} is running (1 h)",
         "  [##########>>>>>>>>>>-------------------.]",
-        "  50 of 200 sites updated, 50 being replaced, 99 waiting, 1 offline (site-199)",
+        "  50 of 200 sites updated, 50 being replaced, 99 waiting, 1 offline (site-199);",
+        "  149 serving",
     ]
 
 
@@ -53,7 +54,7 @@ def test_a_halt_names_the_site_its_node_the_cause_and_the_commands() -> None:
         "",
         f"{ROLLOUT} is halted (2 min)",
         "  [#---------------------------------------]",
-        "  1 of 200 sites updated, 199 waiting",
+        "  1 of 200 sites updated, 199 waiting; 200 serving",
         "  The new version has failed at site-1 on node node-site-1: container infer",
         "  keeps exiting with code 1. Back on the old model: site-1.",
         "  Correct the Model, or change it back to",
@@ -70,7 +71,9 @@ def test_a_halt_names_the_site_its_node_the_cause_and_the_commands() -> None:
 def test_the_commands_of_a_halt_are_whole_however_long_the_cause_and_narrow_the_terminal() -> None:
     fleet = Fleet(8).halt("site-1")
     assert fleet.rollout.halt is not None
-    fleet.rollout = replace(fleet.rollout, halt=replace(fleet.rollout.halt, cause="why " * 2000))
+    fleet.rollout = replace(
+        fleet.rollout, halt=replace(fleet.rollout.halt, failure=Failure(spec_hash="new", cause="why " * 2000))
+    )
     assert text(fleet, 30).endswith(f"\n  $ {RESUME},skip=site-1")
 
 
@@ -157,7 +160,7 @@ def test_a_complete_rollout_takes_one_line_that_names_the_sites_that_were_left_o
     fleet.rollout = replace(fleet.rollout, skipped=("site-7",))
     assert text(fleet).split("\n\n") == [
         "Nothing is wrong. 8 jobs: 8 running.",
-        "Model net in ns: 7 of 8 sites updated, 1 skipped (site-7)",
+        "Model net in ns: 7 of 8 sites updated, 1 skipped (site-7); 8 serving",
     ]
 
 
@@ -168,12 +171,12 @@ def test_a_model_with_a_single_site_is_shown_only_until_the_site_is_updated() ->
 
 @pytest.mark.parametrize(
     ("changes", "verb"),
-    [({}, "has gone"), ({"trial": Trial(spec_hash="old"), "state": "Failing", "container": CRASHING}, "is going")],
+    [({}, "has gone"), ({"stage": GoingBack(spec_hash="old"), "state": "Failing", "container": CRASHING}, "is going")],
 )
 def test_a_site_that_goes_back_after_an_edit_of_its_template_is_one_finding(changes: dict[str, Any], verb: str) -> None:
     fleet = Fleet(1)
     fleet.rollout = replace(fleet.rollout, version=OLD)
-    fleet.put("site-0", "RolledBack", failure=Failure(spec_hash="edited", cause=CRASH), **changes)
+    fleet.put("site-0", "RolledBack", failure=Failure(spec_hash="edited", cause=CRASH, suspect="service"), **changes)
     (finding,) = findings(fleet)
     assert finding.title == f"site-0 {verb} back to the template that last worked"
     assert CRASH in finding.message

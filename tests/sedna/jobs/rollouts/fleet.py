@@ -13,6 +13,8 @@ from typing import Any
 
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import incremental_learning, joint_inference, object_tracking
+from pysedna.sedna.jobs.children.downloader import uses_node_cache
+from pysedna.sedna.jobs.rollouts.site import MIN_READY
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 
@@ -44,9 +46,12 @@ class Fleet:
         self.cluster, self.recorder = world.Cluster(definitions=definitions), FakeRecorder()
         self.manager = world.HandManager(self.cluster, SETUPS, recorder=self.recorder)
         self.gone, self.has_cache, self.fewest = {"expired"}, True, 0
+        self._fetched: set[tuple[str, str]] = set()
         self._kept: dict[str, str] = {}
         self.cluster.create(make.model("little", f"{STORE}v1"))
         self.cluster.create(make.model("model"))
+        for name in ("little", "model"):
+            self.annotate(world.MODEL, name, MIN_READY, "10")
         for index in range(sites):
             self.add_site(index, **template)
         self.pass_time(20)
@@ -143,6 +148,9 @@ class Fleet:
             ):
                 self._kept[node] = options["--keep"]
             is_cached = self.has_cache and options["--revision"] == self._kept.get(node)
+            if self.has_cache and uses_node_cache(spec) and not any(word in init["args"][0] for word in self.gone):
+                self._fetched.add((node, options["--revision"]))
+            is_cached |= self.has_cache and (node, options["--revision"]) in self._fetched
             if any(word in init["args"][0] for word in self.gone) and not is_cached:
                 return {"initContainerStatuses": [{"name": init["name"], "state": {"terminated": {"exitCode": 11}}}]}
         text = "" if "-download-" in pod["metadata"]["name"] else json.dumps(spec)
@@ -161,7 +169,16 @@ def models(fleet: Fleet) -> list[str | None]:
     return [fleet.serving().get(index) for index in range(len(fleet.cluster.all(world.JI)))]
 
 
-def crash(fleet: Fleet, index: int) -> None:
-    status = {"conditions": None, "containerStatuses": [waiting("CrashLoopBackOff")]}
+def report(fleet: Fleet, index: int, **status: Any) -> None:
     pod = fleet.workers()[f"edge-{index}"]["metadata"]["name"]
     fleet.cluster.patch(world.POD, pod, {"status": status}, subresource="status")
+
+
+def set_ready(fleet: Fleet, index: int, *, pod: bool, containers: bool) -> None:
+    """The node controller marks only the pod as not ready, whereas a kubelet marks its containers too."""
+    conditions = [{"type": "Ready", "status": str(pod)}, {"type": "ContainersReady", "status": str(containers)}]
+    report(fleet, index, conditions=conditions)
+
+
+def crash(fleet: Fleet, index: int) -> None:
+    report(fleet, index, conditions=None, containerStatuses=[waiting("CrashLoopBackOff")])

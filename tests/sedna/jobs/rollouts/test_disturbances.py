@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
-import json
 import re
 
 import pytest
 
-from pysedna.sedna.jobs.rollouts.records import STATE
 from pysedna.sedna.jobs.rollouts.waves import MAX_UNAVAILABLE, RESUME
 from pysedna.testing.convergence.process import Crash
 from tests.sedna.jobs import make, world
-from tests.sedna.jobs.rollouts.fleet import PAUSED, REVISION, STORE, Fleet, crash, crds_that_drop_our_status, models
+from tests.sedna.jobs.rollouts.fleet import (
+    PAUSED,
+    REVISION,
+    STORE,
+    Fleet,
+    crash,
+    crds_that_drop_our_status,
+    models,
+    set_ready,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -54,13 +61,13 @@ def test_a_rollout_halts_and_resumes_across_restarts_although_the_crds_drop_our_
     assert (models(fleet), fleet.fewest) == (["v2", "v1", "v2"], 2)
 
 
-def test_during_a_halt_a_new_service_and_an_edited_service_get_the_last_good_model(halted: Fleet) -> None:
+def test_during_a_halt_a_new_worker_gets_the_last_good_model_and_an_edit_waits(halted: Fleet) -> None:
     halted.add_site(3)
     halted.edit_site(1, image="worker:2")
     halted.cluster.delete(world.DEPLOYMENT, "site-2-deployment-edge")
     halted.pass_time(30)
     assert (models(halted), halted.rollout()) == (["v1"] * 4, "0/4 Halted")
-    assert halted.workers()["edge-1"]["spec"]["containers"][0]["image"] == "worker:2"
+    assert halted.workers()["edge-1"]["spec"]["containers"][0]["image"] == "worker:1"
 
 
 @pytest.mark.parametrize("url", ["crash", "hang"])
@@ -72,16 +79,8 @@ def test_a_service_that_started_with_the_bad_model_gets_the_last_good_model_at_t
     assert models(fleet) == ["v1"] * 4
 
 
-def test_a_template_that_comes_with_a_new_model_waits_for_the_wave_too(fleet: Fleet) -> None:
-    fleet.ship("v2")
-    for index in range(3):
-        fleet.edit_site(index, args=["crash"])
-    fleet.pass_time(700)
-    assert (models(fleet), fleet.fewest, fleet.rollout()) == (["v1"] * 3, 2, "0/3 Halted")
-
-
 @pytest.mark.parametrize("url", ["v2", "crash"])
-@pytest.mark.parametrize("absence", ["offline", "offline after its download", "paused", "invalid"])
+@pytest.mark.parametrize("absence", ["offline", "paused", "invalid"])
 def test_an_absent_site_blocks_nobody_and_follows_the_rollout_when_it_returns(
     fleet: Fleet, absence: str, url: str
 ) -> None:
@@ -94,13 +93,8 @@ def test_an_absent_site_blocks_nobody_and_follows_the_rollout_when_it_returns(
             account = {"serviceAccountName": "pysedna-manager" if is_absent else None}
             fleet.cluster.patch(world.JI, "site-0", {"spec": {"cloudWorker": {"template": {"spec": account}}}})
 
-    if absence != "offline":
-        fleet.annotate(world.MODEL, "little", PAUSED, "true")
-        fleet.ship(url)
-        fleet.pass_time(3)
     set_absent(True)
     fleet.ship(url)
-    fleet.annotate(world.MODEL, "little", PAUSED, None)
     fleet.pass_time(100)
     others, rollout = ("v2", "2/3 Complete") if url == "v2" else ("v1", "0/3 Halted")
     assert (models(fleet), fleet.rollout()) == (["v1", others, others], rollout)
@@ -133,24 +127,19 @@ def test_a_site_that_goes_offline_during_its_replacement_keeps_its_place(fleet: 
         fleet.until(lambda: "store/v2" in str(fleet.cluster.find(world.DEPLOYMENT, "site-0-deployment-edge")))
     else:
         fleet.until(lambda: models(fleet)[0] == "v2")
+        fleet.pass_time(5)
+        set_ready(fleet, 0, pod=False, containers=True)
     fleet.cluster.offline.add("edge-0")
     fleet.pass_time(3600)
     assert (models(fleet)[1:], fleet.rollout()) == (["v1", "v1"], "0/3 Running")
     assert "site-0 is offline and keeps its place" in fleet.condition("RolledOut")["message"]
     if end == "returns":
         fleet.cluster.offline.clear()
+        set_ready(fleet, 0, pod=True, containers=True)
     else:
         fleet.run_command("skip")
     fleet.pass_time(60)
     assert (models(fleet)[1:], fleet.condition("RolledOut")["status"]) == (["v2", "v2"], "True")
-
-
-def test_a_crash_soon_after_the_trial_halts_the_rollout_and_restores_that_site(fleet: Fleet) -> None:
-    fleet.ship("v2")
-    fleet.until(lambda: models(fleet) == ["v2", "v2", "v1"])
-    crash(fleet, 0)
-    fleet.pass_time(60)
-    assert (models(fleet), fleet.rollout()) == (["v1", "v2", "v1"], "1/3 Halted")
 
 
 def test_a_crash_after_the_rollout_changes_no_model(fleet: Fleet) -> None:
@@ -158,7 +147,11 @@ def test_a_crash_after_the_rollout_changes_no_model(fleet: Fleet) -> None:
     fleet.pass_time(60)
     crash(fleet, 0)
     fleet.pass_time(700)
-    assert (models(fleet), fleet.rollout()) == ([None, "v2", "v2"], "2/3 Complete")
+    assert (models(fleet), fleet.rollout()) == ([None, "v2", "v2"], "3/3 Complete")
+    assert "2 serving; updated, but not ready: site-0" in fleet.condition("RolledOut")["message"]
+    crash(fleet, 1)
+    fleet.pass_time(5)
+    assert fleet.condition("Ready")["reason"] == "SitesUnavailable"
 
 
 def test_an_edit_back_does_not_wait_for_the_deadline_of_a_hanging_worker(fleet: Fleet) -> None:
@@ -237,25 +230,19 @@ def test_a_place_is_not_given_away_because_the_cache_lacks_the_record_of_its_sit
     assert models(fleet) == [None, "v1", "v1"]
 
 
-def make_unready(fleet: Fleet, index: int) -> None:
-    pod = fleet.workers()[f"edge-{index}"]["metadata"]["name"]
-    fleet.cluster.patch(world.POD, pod, {"status": {"conditions": None}}, subresource="status")
-
-
-@pytest.mark.parametrize("is_resumed", [False, True])
-def test_a_site_that_turns_unready_after_its_trial_stops_the_waves_and_then_halts(
-    fleet: Fleet, is_resumed: bool
-) -> None:
+@pytest.mark.parametrize("end", ["recovers", "is skipped"])
+def test_an_updated_site_that_is_not_ready_counts_against_the_limit(fleet: Fleet, end: str) -> None:
     fleet.ship("v2")
     fleet.until(lambda: models(fleet) == ["v2", "v2", "v1"])
-    if is_resumed:
-        (record,) = (each for each in fleet.cluster.all(REVISION) if each["metadata"]["name"].startswith("little"))
-        fleet.annotate(world.MODEL, "little", RESUME, json.loads(record["metadata"]["annotations"][STATE])["attempt"])
-    make_unready(fleet, 0)
-    fleet.pass_time(25)
-    assert (models(fleet), fleet.rollout()) == ([None, "v2", "v1"], "1/3 Running")
-    fleet.pass_time(30)
-    assert (models(fleet), fleet.rollout()) == (["v1", "v2", "v1"], "1/3 Halted")
+    set_ready(fleet, 0, pod=False, containers=False)
+    fleet.pass_time(3600)
+    assert (models(fleet), fleet.rollout()) == ([None, "v2", "v1"], "2/3 Running")
+    assert "the rollout waits for site-0" in fleet.condition("Ready")["message"]
+    if end == "recovers":
+        set_ready(fleet, 0, pod=True, containers=True)
+    else:
+        fleet.run_command("skip=site-0")
+    fleet.until(lambda: fleet.rollout() == "3/3 Complete", 30)
 
 
 def test_a_broken_site_that_stays_unready_does_not_delay_the_end_of_a_rollout(fleet: Fleet) -> None:
@@ -276,15 +263,20 @@ def test_the_last_good_model_is_known_even_if_the_edit_comes_right_after_the_fir
     assert models(fleet) == ["v1", "v1"]
 
 
-def test_a_site_whose_own_edit_has_failed_gets_one_try_and_halts_nothing(fleet: Fleet) -> None:
+@pytest.mark.parametrize("end", ["skipped", "deleted", "created again"])
+def test_a_bad_edit_of_one_site_holds_the_edits_of_its_siblings(fleet: Fleet, end: str) -> None:
     fleet.edit_site(0, args=["crash"])
     fleet.pass_time(40)
-    for url in ("v2", "v3"):
-        fleet.ship(url)
-        fleet.pass_time(100)
-        assert (models(fleet), fleet.rollout()) == (["v1", url, url], "2/3 Complete")
-    fleet.edit_site(0, image="worker:2")
-    fleet.until(lambda: fleet.rollout() == "3/3 Complete")
+    fleet.edit_site(1, image="worker:2")
+    fleet.pass_time(40)
+    assert fleet.site(1)["reason"] == "RolloutHalted"
+    if end == "skipped":
+        fleet.run_command("skip")
+    else:
+        fleet.cluster.delete(world.JI, "site-0")
+    if end == "created again":
+        fleet.add_site(0)
+    fleet.until(lambda: "worker:2" in str(fleet.workers()) and "Complete" in fleet.rollout(), 40)
 
 
 @pytest.mark.parametrize("field", ["labels", "ownerReferences"])

@@ -10,9 +10,9 @@ import pytest
 
 from informers.errors import ForbiddenError
 from pysedna.sedna.jobs.children.downloader import uses_node_cache
-from pysedna.sedna.jobs.rollouts.site import DEADLINE, MIN_READY_SECONDS
+from pysedna.sedna.jobs.rollouts.site import DEADLINE, MIN_READY
 from tests.sedna.jobs import make, world
-from tests.sedna.jobs.rollouts.fleet import REVISION, STORE, Fleet, waiting
+from tests.sedna.jobs.rollouts.fleet import REVISION, STORE, Fleet, crash, report, set_ready, waiting
 
 EDGE = "site-0-deployment-edge"
 LEARNING = (world.SEDNA, "IncrementalLearningJob")
@@ -104,7 +104,7 @@ def test_a_crashing_template_goes_back_and_stays_back_until_the_next_edit(fleet:
     assert "CrashLoopBackOff" in status["message"]
     assert (fleet.cluster.find(world.JI, "site-0") or {})["metadata"]["generation"] == 2, "the spec is the user's"
     fleet.pass_time(3600)
-    assert (uid(fleet), fleet.rollout()) == (back, "1/1 Complete")
+    assert (uid(fleet), fleet.rollout()) == (back, "0/1 Halted")
     fleet.edit_site(0, image="worker:2")
     fleet.pass_time(30)
     assert (fleet.workers()["edge-0"]["spec"]["containers"][0]["image"], fleet.site(0).get("reason")) == (
@@ -163,20 +163,36 @@ def test_an_invalid_deadline_is_reported_and_stops_nothing(fleet: Fleet) -> None
     assert "expected a whole number of seconds from 1 to 9999999, got '10m'" in fleet.site(0)["message"]
 
 
+FAULTS = {
+    "crash": lambda fleet: crash(fleet, 0),
+    "unready": lambda fleet: set_ready(fleet, 0, pod=False, containers=False),
+    "restart": lambda fleet: report(fleet, 0, containerStatuses=[{"name": "worker", "ready": True, "restartCount": 1}]),
+    "deletion": lambda fleet: fleet.cluster.delete(world.POD, fleet.workers()["edge-0"]["metadata"]["name"]),
+}
+
+
 @pytest.mark.parametrize(
-    ("probe", "reason"), [({}, "RolledBack"), ({"readinessProbe": {"tcpSocket": {"port": 1}}}, "CrashLoopBackOff")]
+    ("fault", "seconds", "image"),
+    [
+        ("crash", 58, "worker:1"),
+        ("unready", 58, "worker:1"),
+        ("restart", 20, "worker:1"),
+        ("deletion", 20, "worker:2"),
+        ("crash", 63, "worker:2"),
+    ],
 )
-def test_a_worker_without_a_probe_has_to_stay_up_for_a_while(fleet: Fleet, probe: Any, reason: str) -> None:
+def test_by_default_a_worker_goes_back_if_it_fails_within_a_minute(
+    fleet: Fleet, fault: str, seconds: int, image: str
+) -> None:
     before = uid(fleet)
-    fleet.edit_site(0, image="worker:2", **probe)
+    fleet.annotate(world.MODEL, "little", MIN_READY, None)
+    fleet.edit_site(0, image="worker:2")
     fleet.until(lambda: fleet.serving() and uid(fleet) != before)
-    fleet.pass_time(MIN_READY_SECONDS - 2)
-    status = {"conditions": None, "containerStatuses": [waiting("CrashLoopBackOff")]}
-    fleet.cluster.patch(
-        world.POD, fleet.workers()["edge-0"]["metadata"]["name"], {"status": status}, subresource="status"
-    )
-    fleet.pass_time(60)
-    assert fleet.site(0)["reason"] == reason
+    fleet.pass_time(seconds)
+    FAULTS[fault](fleet)
+    fleet.pass_time(700)
+    assert fleet.workers()["edge-0"]["spec"]["containers"][0]["image"] == image
+    assert ("Halted" in fleet.rollout()) == (image == "worker:1")
 
 
 def test_a_failed_rolling_update_goes_back_without_restarting_the_old_pod(fleet: Fleet) -> None:
@@ -354,3 +370,12 @@ def test_the_status_names_a_missing_host_path_although_only_an_event_reports_it(
     fleet.pass_time(20)
     assert (fleet.serving(), fleet.site(0)["reason"]) == ({0: "v1"}, "FailedMount")
     assert "/typo is not a directory" in fleet.condition("RolledOut")["message"]
+
+
+def test_a_learning_job_takes_back_its_orphaned_inference_pod(learning: Fleet) -> None:
+    before, (job,) = uid(learning), learning.cluster.all(LEARNING)
+    learning.cluster.delete(LEARNING, "a", propagation="Orphan")
+    learning.pass_time(5)
+    again = learning.cluster.create({**job, "metadata": {"name": "a", "namespace": "ns"}})
+    learning.pass_time(60)
+    assert (uid(learning), learning.workers()["edge-0"]["metadata"]["ownerReferences"][0]["uid"]) == (before, again.uid)

@@ -83,6 +83,7 @@ def test_a_new_download_image_restarts_no_worker_and_a_rollback_uses_only_its_re
     fleet = Fleet(2)
     fleet.edit_site(1, image="crash:1")
     fleet.pass_time(60)
+    fleet.run_command("skip")
     fleet.edit_site(0, image="crash:1")
     fleet.until(lambda: "crash:1" in str(fleet.workers()))
     rolled_back = fleet.workers()["edge-1"]

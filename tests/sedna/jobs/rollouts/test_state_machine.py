@@ -7,7 +7,7 @@ that reads old records after a change of the leader, is one of its steps.
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import TypeVar
 
 from hypothesis import Phase, settings
@@ -18,17 +18,22 @@ from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, P
 from pysedna.sedna.jobs.children.references import Version
 from pysedna.sedna.jobs.rollouts import site as rules
 from pysedna.sedna.jobs.rollouts import waves
-from pysedna.sedna.jobs.rollouts.records import Revision, Rollout, Site, State
+from pysedna.sedna.jobs.rollouts.records import OnTrial, Pods, Revision, Rollout, Site, State, Ticket
 
 T = TypeVar("T")
 SITES = st.integers(0, 7)
 AGES = st.sampled_from([0, 0, 0, 1, 2, 5])  # how many changes a cache has not seen
-URLS = st.sampled_from(["good1", "good2", "good3", "crash1", "crash2", "hang", "expired"])
+URLS = st.sampled_from(["good1", "good2", "good3", "crash1", "crash2", "hang", "expired", "goodbrief"])
+TEMPLATES = st.sampled_from(["t1", "t2", "bad", "brief"])
+TIMING = rules.Timing(deadline=60, min_ready=15)
 
 
 @dataclass
 class Node:
-    """One site. A spec hash is "TEMPLATE-URL". `pod` is the spec hash that really runs."""
+    """One site. A spec hash is "TEMPLATE-URL". `pod` is the spec hash that really runs.
+
+    A pod with "brief" in its hash fails during its trial. `is_broken` makes any pod fail at any time.
+    """
 
     records: list[Site]
     template: str = "t1"
@@ -39,24 +44,27 @@ class Node:
     is_paused: bool = False
     is_broken: bool = False
     is_down_for_rollout: bool = False
+    started: float = 0.0
+    has_exited: bool = False
 
     @property
     def serves(self) -> bool:
-        return self.pod is not None and "good" in self.pod and not self.is_broken
+        return "good" in str(self.pod) and "bad" not in str(self.pod) and not (self.is_broken or self.has_exited)
 
-    def worker(self, latest: Version) -> rules.Worker:
-        trial = self.records[-1].trial
-        is_current = self.pod is not None and self.pod == (self.live if trial is None else trial.spec_hash)
-        phase: rules.Phase = "stopping" if self.pod is not None else "starting"
-        if is_current:
-            phase = "ready" if self.serves else "starting" if "hang" in str(self.pod) else "failing"
-        state: State = "Serving" if self.serves else "Failing" if phase == "failing" else "Starting"
+    def facts(self, latest: Version, rollout: Rollout | None, ticket: Ticket | None, has_cache: bool) -> rules.Facts:
+        startup: rules.Startup = "behind old pods" if self.pod is not None else "under way"
+        if self.pod is not None and self.pod == (self.records[-1].target or self.live):
+            startup = "ready" if self.serves else "under way" if "hang" in str(self.pod) else "error"
+        state: State = "Serving" if self.serves else "Failing" if startup == "error" else "Starting"
 
         def with_version(version: Version) -> Revision:
             return Revision(spec_hash=f"{self.template}-{version.url}", version=version)
 
-        state = state if self.is_online else "Offline"
-        return rules.Worker(with_version(latest), with_version, self.live, state, phase, "it crashes")
+        pods = Pods(uids=f"{self.pod} {self.started}", are_ready=self.serves)
+        health = rules.Health(state if self.is_online else "Offline", startup, "it crashes", pods)
+        return rules.Facts(
+            with_version(latest), with_version, self.live, health, rollout, ticket, TIMING, has_cache=has_cache
+        )
 
 
 def older(history: list[T], age: int) -> T:
@@ -64,8 +72,9 @@ def older(history: list[T], age: int) -> T:
 
 
 class Fleet(RuleBasedStateMachine):
-    @initialize(sites=st.integers(1, 8), limit=st.integers(1, 3))
-    def start(self, sites: int, limit: int) -> None:
+    @initialize(sites=st.integers(1, 8), limit=st.integers(1, 3), has_cache=st.booleans())
+    def start(self, sites: int, limit: int, has_cache: bool) -> None:
+        self.has_cache = has_cache
         self.now, self.limit, self.version = 0.0, limit, Version(url="good1")
         self.nodes: dict[str, Node] = {}
         self.rollouts: list[Rollout | None] = [None]
@@ -73,7 +82,7 @@ class Fleet(RuleBasedStateMachine):
         self.victims = Counter[str]()  # for each attempt, the serving sites that were given a bad model
         for _ in range(sites):
             self.create_service()
-        self.run(rounds=4)
+        self.run(rounds=6)
 
     def name(self, index: int) -> str:
         return sorted(self.nodes)[index % len(self.nodes)]
@@ -84,9 +93,14 @@ class Fleet(RuleBasedStateMachine):
     def edit_model(self, url: str) -> None:
         self.version = Version(url=url)
 
-    @rule(index=SITES, template=st.sampled_from(["t1", "t2"]))
+    @rule(index=SITES, template=TEMPLATES)
     def edit_service(self, index: int, template: str) -> None:
         self.nodes[self.name(index)].template = template
+
+    @rule(template=TEMPLATES)
+    def edit_all_services(self, template: str) -> None:
+        for node in self.nodes.values():
+            node.template = template
 
     @rule()
     def create_service(self) -> None:
@@ -115,6 +129,7 @@ class Fleet(RuleBasedStateMachine):
         node = self.nodes[self.name(index)]
         if node.is_online:
             node.downloads = dict.fromkeys(node.downloads, True)
+            node.started = self.now if node.pod is None else node.started
             node.pod = node.live if node.pod in (None, node.live) else None
             node.is_down_for_rollout &= not (node.serves and node.pod == node.live)
 
@@ -123,6 +138,10 @@ class Fleet(RuleBasedStateMachine):
         sites = {name: older(node.records, ages[index % 8]) for index, (name, node) in enumerate(self.nodes.items())}
         before = self.rollouts[-1]
         after = waves.decide(before, self.version, sites, limit=self.limit, resume=self.request, now=self.now)
+        if new := [name for name, each in after.tickets.items() if each.number > sites[name].answered]:
+            unready = [name for name, site in sites.items() if waves.is_unready(site, after)]
+            is_issued = before is None or any(before.tickets.get(name) != after.tickets[name] for name in new)
+            assert not is_issued or (after.halt is None and len({*after.tickets, *unready}) <= self.limit)
         self.rollouts += [after] if after != before else []
         for name in after.skipped:
             self.nodes[name].is_down_for_rollout = False
@@ -131,17 +150,21 @@ class Fleet(RuleBasedStateMachine):
     def reconcile_site(self, index: int, age: int, is_killed: bool) -> None:
         name, rollout = self.name(index), older(self.rollouts, age)
         node, ticket = self.nodes[name], rollout.tickets.get(name) if rollout else None
-        site, worker = node.records[-1], node.worker(self.version)
+        node.has_exited = "brief" in str(node.pod) and self.now >= node.started + TIMING.min_ready - 1
+        before, facts = node.records[-1], node.facts(self.version, rollout, ticket, self.has_cache)
         if node.is_paused:
-            node.records.append(rules.pause(site, ticket))
+            node.records.append(rules.pause(before, ticket))
             return
-        site = rules.judge(site, worker, rollout, ticket, self.now)
-        if rules.awaits_sign_of_life(site, worker, self.now) and node.is_online:
-            site = rules.judge(site, replace(worker, has_answered=True), rollout, ticket, self.now)
-        goal = rules.goal_of(site, worker, rollout)
-        site = rules.proceed(site, worker, rollout, ticket, goal, self.download(node, goal, site.checks), self.now)
-        node.records += [site] if site != node.records[-1] else []
-        revision = rules.revision_to_run(site, worker, rollout)
+        site = rules.judge(before, facts, self.now)
+        goal = rules.goal_of(site, facts)
+        site = rules.proceed(site, facts, goal, self.download(node, goal, site.repeats), self.now)
+        node.records += [site] if site != before else []
+        if goal is not None and site.target == goal.spec_hash:
+            assert site.ticket is not None or not node.serves, "a serving worker is replaced without a place"
+        if before.good is not None and before.good != site.good and isinstance(before.stage, OnTrial):
+            assert "brief" not in before.stage.spec_hash, "a worker that fails during its trial has passed"
+        node.is_down_for_rollout &= site.target is not None  # a failed rollback gives its place back
+        revision = rules.revision_to_run(site, facts)
         if not is_killed and revision.spec_hash != node.live:
             self.replace_worker(name, revision.spec_hash)
 
@@ -156,10 +179,10 @@ class Fleet(RuleBasedStateMachine):
         node, rollout = self.nodes[name], self.rollouts[-1]
         changes_model = node.live is not None and spec_hash.split("-")[1] != node.live.split("-")[1]
         site = node.records[-1]
-        is_counted = rollout is not None and name not in rollout.skipped and not (site.ticket and site.ticket.is_free)
-        if changes_model and node.serves and node.pod == node.live and is_counted:
+        is_counted = rollout is not None and name not in rollout.skipped and isinstance(site.stage, OnTrial)
+        if site.ticket is not None and node.serves and node.pod == node.live and is_counted:
             node.is_down_for_rollout = True
-            self.victims[site.ticket.attempt if site.ticket else "no ticket"] += "good" not in spec_hash
+            self.victims[site.ticket.attempt] += changes_model and "good" not in spec_hash
         node.live = spec_hash
 
     @rule(rounds=st.integers(1, 6))
@@ -182,7 +205,6 @@ class Fleet(RuleBasedStateMachine):
     @invariant()
     def a_bad_model_stops_only_one_site_in_each_attempt(self) -> None:
         assert max(self.victims.values(), default=0) <= 1
-        assert not self.victims["no ticket"]
 
     def teardown(self) -> None:
         """A good model reaches every site that is online and not paused, once the user has skipped the stuck sites."""
@@ -190,7 +212,7 @@ class Fleet(RuleBasedStateMachine):
             return
         self.version = Version(url="good-at-last")
         for node in self.nodes.values():
-            node.is_broken = False
+            node.is_broken, node.template = False, "t3"
         reachable = [node for node in self.nodes.values() if node.is_online and not node.is_paused]
         for _ in range(150):
             self.run(rounds=1)
@@ -198,8 +220,8 @@ class Fleet(RuleBasedStateMachine):
             assert rollout is not None
             assert rollout.halt is None
             held = [name for name in rollout.tickets if self.nodes[name] not in reachable]
-            if stuck := tuple(name for name in held if self.nodes[name].records[-1].trial is not None):
-                self.request = waves.Resume(rollout.attempt, stuck)
+            if stuck := tuple(name for name in held if self.nodes[name].records[-1].target is not None):
+                self.request = waves.Resume(rollout.attempt, (*rollout.skipped, *stuck))
             if all(node.pod == f"{node.template}-good-at-last" for node in reachable):
                 return
         raise AssertionError(f"the rollout is stuck: {self.rollouts[-1]}, {[node.records[-1] for node in reachable]}")

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter
+from typing import Any
 
 import pytest
 
+from informers import ForbiddenError
+from pysedna.sedna.jobs.children.downloader import uses_node_cache
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.rollouts.waves import MAX_UNAVAILABLE, read_limit
 from tests.sedna.jobs import world
@@ -61,16 +64,60 @@ def test_an_expired_url_stops_no_site_and_the_rollout_goes_on_when_the_url_works
     fleet.until(lambda: fleet.rollout() == "3/3 Complete")
 
 
-def test_a_url_that_expires_while_sites_wait_stops_none_of_them(fleet: Fleet) -> None:
+@pytest.mark.parametrize(("has_cache", "expected"), [(True, ["v2"] * 3), (False, ["v2", "v1", "v1"])])
+def test_only_a_site_without_a_cache_repeats_its_download_before_its_turn(
+    fleet: Fleet, has_cache: bool, expected: list[str]
+) -> None:
+    def admit(pod: dict[str, Any]) -> None:
+        if uses_node_cache(pod["spec"]) and not has_cache:
+            raise ForbiddenError("a policy")
+
+    fleet.manager.client.admit = admit
+    fleet.ship("v2")
+    fleet.until(lambda: models(fleet)[0] == "v2")
+    fleet.gone.add("v2")
+    fleet.pass_time(100)
+    downloads = [name for verb, _, name in fleet.manager.client.writes if verb == "create" and "-download-" in name]
+    assert (models(fleet), len(downloads), "Halted" in fleet.rollout()) == (expected, 3 if has_cache else 5, False)
+
+
+def test_a_paused_model_starts_no_downloads(fleet: Fleet) -> None:
     fleet.annotate(world.MODEL, "little", PAUSED, "true")
     fleet.ship("v2")
     fleet.pass_time(60)
     assert {fleet.site(index)["reason"] for index in range(3)} == {"WaitingForWave"}
-    assert fleet.rollout() == "0/3 Running"
-    fleet.gone.add("v2")
-    fleet.annotate(world.MODEL, "little", PAUSED, None)
-    fleet.pass_time(100)
-    assert (fleet.fewest, fleet.rollout()) == (3, "0/3 Running")
+    assert (fleet.rollout(), "-download-" in str(fleet.manager.client.writes)) == ("0/3 Running", False)
+
+
+def test_a_halt_is_one_event_and_shows_that_the_sites_serve(halted: Fleet) -> None:
+    routine = ("RolloutHalted", "Downloading", "WaitingForWave")
+    assert [event.kind for event in halted.recorder.events if event.reason in routine] == ["Model"]
+    assert halted.status(world.MODEL, "little")["rollout"]["servingSites"] == 3
+
+
+@pytest.mark.parametrize(("url", "advice"), [("v1", ", or retry"), ("v2", " or the Model")])
+def test_a_bad_edit_of_all_services_stops_one_wave_and_its_correction_ends_the_halt(
+    fleet: Fleet, url: str, advice: str
+) -> None:
+    fleet.ship(url)
+    for index in range(3):
+        fleet.edit_site(index, image="crash:1")
+    fleet.pass_time(700)
+    assert f"correct JointInferenceService site-0{advice}" in fleet.condition("Ready")["message"]
+    fleet.ship("v1")
+    fleet.pass_time(700)
+    assert (models(fleet), fleet.rollout()) == (["v1"] * 3, "0/3 Halted")
+    for index in range(3):
+        fleet.edit_site(index, image="worker:2")
+    fleet.pass_time(60)
+    assert (fleet.rollout(), fleet.fewest) == ("3/3 Complete", 2)
+    assert all("worker:2" in str(pod) for pod in fleet.workers().values())
+
+
+def test_a_single_edit_and_a_further_edit_of_that_site_take_effect_at_once(fleet: Fleet) -> None:
+    for image in ("hang:1", "worker:2", "worker:3"):
+        fleet.edit_site(1, image=image)
+        fleet.until(lambda image=image: image in str(fleet.workers()), 3)
 
 
 @pytest.fixture
@@ -125,3 +172,11 @@ def test_a_retry_counts_only_once(halted: Fleet) -> None:
     halted.manager.restart()
     halted.pass_time(700)
     assert (halted.fewest, halted.rollout()) == (3, "0/3 Halted")
+
+
+def test_an_edit_of_a_skipped_site_keeps_the_old_model(halted_at_second_site: Fleet) -> None:
+    fleet = halted_at_second_site
+    fleet.run_command("skip")
+    fleet.edit_site(1, image="worker:2")
+    fleet.pass_time(60)
+    assert (models(fleet), fleet.fewest, "worker:2" in str(fleet.workers())) == (["v2", "v1", "v2"], 2, True)

@@ -1,0 +1,54 @@
+"""Objects that come back with new UIDs take back their workers and their records."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from informers import Object
+from pysedna.sedna.status.observe import job_of
+from tests.sedna.jobs import world
+from tests.sedna.jobs.rollouts.fleet import REVISION, Fleet, models
+
+
+def restore(fleet: Fleet, backup: list[dict[str, Any]]) -> None:
+    for obj in backup:
+        kept = {name: obj["metadata"].get(name) for name in ("name", "namespace", "labels", "annotations")}
+        fleet.cluster.create({**obj, "metadata": kept, "status": {}})
+
+
+@pytest.mark.parametrize("propagation", ["Orphan", "Background"])
+def test_a_service_takes_back_only_orphaned_workers_and_can_still_go_back(propagation: str) -> None:
+    fleet = Fleet(1)
+    before, backup = fleet.workers(), fleet.cluster.all(world.JI)
+    fleet.cluster.delete(world.JI, "site-0", propagation=propagation)
+    fleet.until(lambda: not fleet.cluster.all(world.JI))
+    restore(fleet, backup)
+    fleet.pass_time(20)
+    assert (fleet.workers() == before, fleet.site(0)["active"]) == (propagation == "Orphan", 2)
+    (service,), pods = (map(Object.from_dict, fleet.cluster.all(kind)) for kind in (world.JI, world.POD))
+    assert len(job_of(service, pods, {}, 0).workers) == 2
+    fleet.ship("crash")
+    fleet.pass_time(40)
+    assert (models(fleet), fleet.rollout()) == (["v1"], "0/1 Halted")
+
+
+@pytest.mark.parametrize("children", [[REVISION, world.DEPLOYMENT, world.SERVICE], [REVISION]], ids=["all", "records"])
+@pytest.mark.parametrize("edit", ["Model", "services"])
+def test_a_restored_halt_stays_a_halt(edit: str, children: list[world.Kind]) -> None:
+    lost, fleet = Fleet(2), Fleet(0)
+    if edit == "Model":
+        lost.ship("crash")
+    for index in range(2) if edit == "services" else ():
+        lost.edit_site(index, image="crash:1")
+    lost.pass_time(40)
+    for name in ("little", "model"):
+        fleet.cluster.delete(world.MODEL, name)
+    for kind in (*children, world.JI, world.MODEL):
+        restore(fleet, lost.cluster.all(kind))
+        for _ in range(3):  # no kubelet runs yet, so no worker is ready
+            fleet.manager.pull_all()
+            fleet.manager.run_due(within=1)
+    fleet.until(lambda: "crash" in str(fleet.workers()), 100, must_happen=False)
+    assert (models(fleet), fleet.rollout()) == (["v1"] * 2, "0/2 Halted")
