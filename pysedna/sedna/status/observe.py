@@ -101,6 +101,17 @@ def is_stuck(jobs: Iterable[Job], now: float) -> bool:
     )
 
 
+def _belongs_to(pod: Object, job: Object) -> bool:
+    """Return whether a pod with a job's name in its labels is not a leftover of a deleted job of that name.
+
+    The pods of a restored job keep the earlier UID in their labels.
+    """
+    owner = pod.controller
+    if job.uid in (pod.labels.get(labels.uid_label(job.kind)), owner and owner.uid):
+        return True
+    return owner is not None and owner.kind in ("Deployment", "ReplicaSet") and pod.deletion_timestamp is None
+
+
 def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) -> Job:
     """Return the `Job` for a job or service, including its workers.
 
@@ -110,7 +121,7 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
     status = obj.get("status") or {}
     stored = without_summary(status.get("conditions") or ())
     created = str(obj.creation_timestamp or "")
-    mine = [pod for pod in pods if pod.labels.get(labels.uid_label(obj.kind)) == obj.uid]
+    mine = [pod for pod in pods if _belongs_to(pod, obj)]
     if status.get("phase") == "Running" and not status.get("reason") and not has_new_spec(obj):
         mine = [pod for pod in mine if pod.deletion_timestamp is None]  # the job has gone on without these pods
     downloads = [pod for pod in mine if is_download_pod(pod, obj.kind) and pod_state(pod) is PodState.WAITING]

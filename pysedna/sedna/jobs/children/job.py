@@ -6,7 +6,7 @@ The status is not decoded, because other writers (local controllers, older manag
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Generic, TypeVar
 
 import msgspec
@@ -22,7 +22,11 @@ RETRIES = 6  # the default backoffLimit of a Kubernetes Job
 
 @dataclass(frozen=True, slots=True)
 class Job(Generic[S]):
-    """One stored Sedna job or service, with its decoded spec."""
+    """One stored Sedna job or service, with its decoded spec.
+
+    A restored job has a new UID, but the labels of its children keep the earlier UID, because the selector of a
+    Deployment is immutable. `earlier_uids` has these UIDs, by the type and the index of the worker.
+    """
 
     object: Object
     kind: str
@@ -33,6 +37,14 @@ class Job(Generic[S]):
     annotations: Mapping[str, str]
     spec: S
     status: Mapping[str, Any]
+    earlier_uids: Mapping[tuple[str, str], str] = field(default_factory=dict)
+
+    def has_uid(self, uid: str | None) -> bool:
+        """Return whether a label with this UID refers to the job.
+
+        :param uid: the value of the label.
+        """
+        return uid == self.uid or uid in self.earlier_uids.values()
 
     @property
     def conditions(self) -> Sequence[Mapping[str, Any]]:

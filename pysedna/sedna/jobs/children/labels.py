@@ -6,7 +6,7 @@ determine the child (see `spec_hash`). An annotation records the generation of t
 
 Ownership is determined by the controller reference, not by labels. A pod may be labeled with the job's name but with
 another UID. Such a pod belongs to an earlier job of the same name, and may still be running. The controller waits for
-such pods to stop, and never changes them.
+such pods to stop, and never changes them. Orphaned and restored children are an exception, see `Job.earlier_uids`.
 
 The spec hash is computed from canonical JSON with defaults filled in. It does not change when fields are reordered, set
 to null, or explicitly set to their defaults. The labels and the status of the job are not hashed, so changing them does
@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeAlias
 
 from informers import Object
@@ -74,21 +74,42 @@ def selector(job: Job[Any], worker_type: str, index: int | None = None) -> dict[
     """Return the labels that select the pods of one worker type or, with `index`, of one worker of that type."""
     return {
         name_label(job.kind): job.name,
-        uid_label(job.kind): job.uid,
+        uid_label(job.kind): _uid_for(job, (worker_type, str(index or 0))),
         type_label(job.kind): worker_type,
         **({} if index is None else {index_label(job.kind): str(index)}),
     }
 
 
+def earlier_uids(job: Job[Any], children: Iterable[Object]) -> dict[Slot, str]:
+    """Return the value of `Job.earlier_uids`. If two children belong to the same worker, the last child counts."""
+    uids = {slot_of(child.labels, job.kind): job_of(child.labels, job.kind)[1] or job.uid for child in children}
+    return {} if set(uids.values()) == {job.uid} else uids
+
+
+def with_uid(template: Mapping[str, Any], job: Job[Any], slot: Slot) -> Mapping[str, Any]:
+    """Return a saved pod template with the UID that selects the worker now. The template may come from a backup."""
+    own = {**template["metadata"]["labels"], uid_label(job.kind): _uid_for(job, slot)}
+    return {**template, "metadata": {**template["metadata"], "labels": own}}
+
+
+def _uid_for(job: Job[Any], slot: Slot) -> str:
+    """Return the UID in a worker's labels. A new worker follows the first of its type, because they share a Service."""
+    return job.earlier_uids.get(slot) or job.earlier_uids.get((slot[0], "0"), job.uid)
+
+
 def old_selector(job: Job[Any], worker_type: str) -> dict[str, str]:
     """Return the labels with which Sedna 0.6 selects the pods of one worker type."""
     kind = _OLD_KINDS.get(job.kind, job.kind)
-    return {name_label(kind): job.name, uid_label(kind): job.uid, type_label(kind): worker_type}
+    return {
+        name_label(kind): job.name,
+        uid_label(kind): _uid_for(job, (worker_type, "0")),
+        type_label(kind): worker_type,
+    }
 
 
 def has_old_labels(child_labels: Mapping[str, str], job: Job[Any]) -> bool:
     """Return whether a child of the job has labels that only Sedna 0.6 and earlier versions set."""
-    return job.kind in _OLD_KINDS and child_labels.get(uid_label(_OLD_KINDS[job.kind])) == job.uid
+    return job.kind in _OLD_KINDS and job.has_uid(child_labels.get(uid_label(_OLD_KINDS[job.kind])))
 
 
 def job_of(child_labels: Mapping[str, str], kind: str) -> tuple[str | None, str | None]:

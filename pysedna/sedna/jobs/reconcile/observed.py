@@ -1,7 +1,7 @@
 """The objects that a reconcile finds for a job.
 
 The children of the job come from `Context.children`. A job may have the same name as an earlier job that was deleted.
-The objects that the deleted job has left behind are not counted as children of the new job.
+The new job takes back the orphans of the deleted job, but not the objects that wait for the garbage collector.
 """
 
 from __future__ import annotations
@@ -218,9 +218,9 @@ class JobSnapshot:
 
 
 def is_for(child: Object, job: Job[Any]) -> bool:
-    """Return whether an object was created for this job, and not for an earlier job of the same name."""
+    """Return whether an object belongs to this job, and not to a deleted job of the same name."""
     owned = child.controller is not None and child.controller.uid == job.uid
-    return owned or labels.job_of(child.labels, job.kind)[1] == job.uid
+    return owned or job.has_uid(labels.job_of(child.labels, job.kind)[1])
 
 
 def old_workers(pods: Sequence[Object]) -> list[Problem]:

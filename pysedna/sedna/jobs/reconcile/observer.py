@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from itertools import chain
 from typing import Generic, TypeVar
 
 from informers import (
@@ -17,6 +18,7 @@ from pysedna.controller import (
     EventRecorder,
 )
 from pysedna.sedna.api.common import Base
+from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.checks import check_access
 from pysedna.sedna.jobs.children.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.downloader import Downloader
@@ -59,6 +61,8 @@ class Observer(Generic[S]):
         job = read_job(seen, self._kind.spec)
         if isinstance(job, Problem):
             return job
+        kinds = dict.fromkeys((SERVICE, POD, self._lifecycle.workload_kind))
+        job = replace(job, earlier_uids=labels.earlier_uids(job, chain.from_iterable(map(context.children, kinds))))
         options, workers = self._options, self._kind.workers(job, self._options)
         observed = self._objects(job, workers, now, memory, context)
         if self._sites is not None:
