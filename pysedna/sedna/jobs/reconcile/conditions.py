@@ -169,7 +169,8 @@ def clear(conditions: Sequence[Condition], type: str, *, now: str) -> list[Condi
 def report(conditions: Sequence[Condition], type: str, problem: Problem | None, *, now: str) -> ConditionUpdate:
     """Set the condition of the given type to True if there is a problem, and clear the condition otherwise.
 
-    Return the new conditions and the events to record. There is an event only if the problem is new.
+    Return the new conditions and the events to record. There is an event only if the problem is new, and is not a
+    routine wait, which a rollout causes at each of its sites.
     """
     if problem is None:
         return clear(conditions, type, now=now), []
@@ -177,7 +178,7 @@ def report(conditions: Sequence[Condition], type: str, problem: Problem | None, 
     old = find(conditions, type) or {}
     known = (old.get("status"), old.get("reason"), old.get("message")) == ("True", reason, message)
     changed = set_condition(conditions, type, True, now=now, reason=reason, message=message)
-    return changed, [] if known else [StatusEvent("Normal" if reason in NORMAL else "Warning", reason, message)]
+    return changed, [] if known or reason in NORMAL else [StatusEvent("Warning", reason, message)]
 
 
 def status_message(message: str) -> str:
