@@ -37,8 +37,8 @@ FOLDERS = ("sedna.io/jointinferenceservices", "sedna.io/federatedlearningjobs", 
 ABOUT = """
 In this benchmark, `pysedna manager` runs with all its controllers on {build}, and manages {sites} sites. In the first
 row, each site has a JointInferenceService, and all edge workers serve the same Model. In the second row, one
-FederatedLearningJob has a trainer at each site. A download takes {download:g} s. No local controller is connected. All
-times are CPU times of the manager.
+FederatedLearningJob has a trainer at each site. A download takes {download:g} s, and a new worker has to stay ready
+for 1 s. No local controller is connected. All times are CPU times of the manager.
 
 - *Start* lasts from the creation of the objects until all workers run.
 - *Restart* is the work of a new manager that finds all workers running, including its imports.
@@ -146,7 +146,8 @@ class Fleet:
 
     def create(self, kind: str, name: str, **spec: object) -> None:
         """Create one of Sedna's objects."""
-        metadata = {"name": name, "namespace": self.namespace}
+        timing = {"sedna.io/min-ready-seconds": "1"} if kind == "Model" else {}
+        metadata = {"name": name, "namespace": self.namespace, "annotations": timing}
         self.cluster.client.resource(sedna.SEDNA, kind).create({"metadata": metadata, "spec": spec})
 
     def patch(self, kind: str, name: str, **spec: object) -> None:

@@ -198,9 +198,12 @@ spec:
     - name: Reason
       type: string
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
-    - name: Sites
+    - name: Up-to-date
       type: string
       jsonPath: .status.rollout.progress
+    - name: Serving
+      type: integer
+      jsonPath: .status.rollout.servingSites
     - name: Rollout
       type: string
       jsonPath: .status.rollout.phase
@@ -304,8 +307,8 @@ spec:
                   - type
                   - status
               rollout:
-                description: How many of the workers that serve the model have its
-                  current version. `progress` is a text such as "3/8".
+                description: How many workers with this model are up to date, and
+                  how many are ready. `progress` is a text such as "3/8".
                 type: object
                 properties:
                   phase:
@@ -320,6 +323,11 @@ spec:
                     maximum: 2147483647
                     format: int32
                   updatedSites:
+                    type: integer
+                    minimum: 0
+                    maximum: 2147483647
+                    format: int32
+                  servingSites:
                     type: integer
                     minimum: 0
                     maximum: 2147483647

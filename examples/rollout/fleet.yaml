@@ -6,7 +6,9 @@ items:
     kind: Model
     metadata:
       name: features
-      annotations: {sedna.io/max-unavailable: "2"}  # optional; the default of 25% would be only one of five sites
+      annotations:  # both are optional
+        sedna.io/max-unavailable: "2"  # the default of 25% would be only one of five sites
+        sedna.io/min-ready-seconds: "1"  # the default of 60 also catches a worker that fails later
     spec: {url: "http://store.default:8000/v1.json", format: json}
   - apiVersion: sedna.io/v1alpha1
     kind: FeatureExtractionService

@@ -84,7 +84,12 @@ _JOB = {
 }
 _COLUMNS: Mapping[str, Mapping[str, str]] = {
     "Dataset": {"Node": ".spec.nodeName", "Samples": ".status.numberOfSamples", **_REFERENCE},
-    "Model": {**_REFERENCE, "Sites": ".status.rollout.progress", "Rollout": ".status.rollout.phase"},
+    "Model": {
+        **_REFERENCE,
+        "Up-to-date": ".status.rollout.progress",
+        "Serving": ".status.rollout.servingSites",
+        "Rollout": ".status.rollout.phase",
+    },
     "IncrementalLearningJob": _STAGE,
     "LifelongLearningJob": _STAGE,
 }

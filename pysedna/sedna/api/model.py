@@ -20,11 +20,12 @@ class ModelSpec(Base, frozen=True, kw_only=True):
 
 
 class ModelRollout(Base, frozen=True, kw_only=True):
-    """How many of the workers that serve the model have its current version. `progress` is a text such as "3/8"."""
+    """How many workers with this model are up to date, and how many are ready. `progress` is a text such as "3/8"."""
 
     phase: Literal["Running", "Complete", "Halted"]
     sites: Count
     updated_sites: Count
+    serving_sites: Count | None = None
     progress: str
 
 

@@ -23,8 +23,9 @@ def rollout_findings(snapshot: Snapshot) -> Iterator[Finding]:
     down = [site for site in snapshot.setbacks if _is_down(site)]
     if down:
         yield _of_failed_rollbacks(down, min(pending.get(site.job, "") for site in down))
+    halted = {site for rollout in snapshot.rollouts if rollout.halt for site in rollout.halt.sites}
     for site in snapshot.setbacks:
-        if site.by_edit and not _is_down(site):
+        if site.by_edit and site not in halted and not _is_down(site):
             yield _of_failed_edit(site, pending.get(site.job, ""))
 
 
@@ -66,7 +67,7 @@ def _of_rollout(rollout: Rollout) -> Finding | None:
     problems = list(_problems(rollout))
     if not problems:
         return None
-    sites = (*(rollout.halt.sites if rollout.halt else ()), *rollout.stuck, *rollout.unprepared)
+    sites = (*(rollout.halt.sites if rollout.halt else ()), *rollout.stuck, *rollout.unready, *rollout.unprepared)
     return replace(
         problems[0],
         message=" ".join(problem.message for problem in problems),
@@ -82,8 +83,12 @@ def _problems(rollout: Rollout) -> Iterator[Finding]:
         return Finding(rollout.id, title, message, advice, command, rollout.since, remedies=remedies)
 
     if (halt := rollout.halt) is not None:
-        advice = f"Correct the Model, or change it back to {halt.last_good_url or 'the previous version'}"
-        advice += ". Either edit starts a new rollout. To see the site's events:"
+        back = f"change it back to {halt.last_good_url or 'the previous version'}"
+        advice = {
+            "Model": f"Correct the Model, or {back}. Either edit starts a new rollout.",
+            "service": f"Correct the template of {halt.site}, or undo its last edit. The Model has not changed.",
+            "both": f"The template of {halt.site} and the Model have changed together. Correct the one at fault.",
+        }[halt.suspect] + " To see the site's events:"
         retry, skip = Remedy("To retry", halt.retry), Remedy(f"To go on without {halt.site}", rollout.skip)
         command = _describe(halt.sites[0]) if halt.sites else model
         yield problem("is halted", _halt_message(halt), advice, command, retry, skip)
@@ -101,6 +106,11 @@ def _problems(rollout: Rollout) -> Iterator[Finding]:
         advice = advice if site.state == "Offline" else "Resume the job, or correct its spec if the spec is invalid."
         skip = Remedy(f"To go on without {site.name}", rollout.skip)
         yield problem(f"waits for {site.name}", message, advice, _describe(site), skip)
+    if sites := rollout.unready:
+        message = f"Updated, but not ready: {_names(sites)}. No further site is stopped meanwhile."
+        advice = "The rollout goes on when the worker is ready again. If the update is the cause, undo the edit."
+        skip = Remedy(f"To go on without {sites[0].name}", rollout.skip)
+        yield problem(f"waits for {sites[0].name}", message, advice, _describe(sites[0]), skip)
     if sites := rollout.unprepared:
         message = f"The download fails at {_names(sites)}. "
         message += _sentence(f"At {sites[0].name}: {sites[0].obstacle}")
@@ -113,7 +123,8 @@ def _halt_message(halt: Halt) -> str:
     back = [site for site in halt.sites if site.state == "Serving"]
     going = [site for site in halt.sites if site not in back and site.on_trial]
     down = [site for site in halt.sites if site not in back and not site.on_trial]
-    groups = ("Back on the old model", back), ("Going back", going), ("Not serving", down)
+    old = "model" if halt.suspect == "Model" else "template"
+    groups = (f"Back on the old {old}", back), ("Going back", going), ("Not serving", down)
     return " ".join([message, *(f"{label}: {_names(sites)}." for label, sites in groups if sites)])
 
 

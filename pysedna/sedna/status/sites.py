@@ -14,7 +14,7 @@ from pysedna.controller import is_paused
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.rollouts import records
 from pysedna.sedna.jobs.rollouts.progress import progress_of
-from pysedna.sedna.jobs.rollouts.site import read_deadline
+from pysedna.sedna.jobs.rollouts.site import read_timing
 from pysedna.sedna.jobs.rollouts.waves import Sites, read_limit, read_resume
 from pysedna.sedna.status.observe import clean
 from pysedna.sedna.status.snapshot import Halt, Rollout, Site
@@ -51,7 +51,9 @@ def setbacks_of(revisions: Sequence[Object]) -> tuple[Site, ...]:
 
 
 def _sites(revisions: Iterable[Object]) -> list[tuple[Object, records.Site]]:
-    stored = (each for each in revisions if each.labels.get(records.RECORD) == "site")
+    stored = (
+        each for each in revisions if each.labels.get(records.RECORD) == "site" and not records.is_abandoned(each)
+    )
     return [(each, site) for each in stored if (site := records.read_site(each)) is not None]
 
 
@@ -66,19 +68,25 @@ def _rollout(model: Object, record: records.Rollout, sites: Sites) -> Rollout:
         return tuple(_site(model.namespace, site) for site in group)
 
     if (stop := progress.halt) is not None:
-        # A worker that crashes after its trial has no ticket and no failure, but has the halted version.
+        # A worker that crashes after its trial has no failure in its record, but has the halted version.
         broken = (
             site
             for site in sites.values()
             if (site.failure is not None and site.failure.ticket is not None)
-            or (site.state == "Failing" and site.version == record.version)
-            or (site.name == stop.site and site.version == record.previous)
+            or (site.state == "Failing" and site.version == record.version and record.is_version_suspect)
         )
         first = sorted(broken, key=lambda site: (site.name != stop.site, site.name))
         halt = Halt(
-            stop.site, stop.node, clean(stop.cause), convert(first), tuple(progress.command()), progress.last_good_url
+            stop.site,
+            stop.node,
+            clean(stop.failure.cause),
+            convert(first),
+            tuple(progress.command()),
+            progress.last_good_url,
+            stop.failure.suspect,
         )
-    blocker = stop.site if stop is not None else next((site.name for site in progress.stuck), None)
+    unready = progress.unready if progress.waits_for_unready else ()
+    blocker = stop.site if stop is not None else next((site.name for site in (*progress.stuck, *unready)), None)
     return Rollout(
         namespace=model.namespace,
         model=model.name,
@@ -86,6 +94,8 @@ def _rollout(model: Object, record: records.Rollout, sites: Sites) -> Rollout:
         since=rfc3339(record.since if stop is None else stop.since),
         sites=progress.sites,
         updated=len(progress.updated),
+        serving=progress.serving,
+        unready=convert(unready),
         waiting=len(progress.waiting),
         replacing=convert(progress.replacing),
         left_out=_reasons(progress.left_out, record),
@@ -108,7 +118,7 @@ def _reasons(left_out: Iterable[records.Site], record: records.Rollout) -> dict[
 
 
 def _invalid_annotation(annotations: Mapping[str, str], record: records.Rollout, sites: Sites) -> str:
-    results = read_limit(annotations, len(sites)), read_resume(annotations, record, sites), read_deadline(annotations)
+    results = read_limit(annotations, len(sites)), read_resume(annotations, record, sites), read_timing(annotations)
     return next((clean(result.message) for result in results if isinstance(result, Problem)), "")
 
 
@@ -120,9 +130,9 @@ def _site(namespace: str, site: records.Site) -> Site:
         worker=site.worker,
         node=site.node,
         state=site.state,
-        on_trial=site.trial is not None,
+        on_trial=site.target is not None,
         obstacle=clean(site.obstacle),
         failure=clean(failure and failure.cause),
-        by_edit=failure is not None and failure.ticket is None,
+        by_edit=failure is not None and failure.suspect != "Model",
         rollback_failure=clean(failure and failure.rollback_cause),
     )

@@ -147,7 +147,7 @@ class Site(_Value, frozen=True):
     :param on_trial: whether a new worker, or the previous worker after a rollback, has yet to prove that it works.
     :param obstacle: why the download for the Model's current version fails.
     :param failure: why a new worker has failed.
-    :param by_edit: whether the failed worker came from an edit of the job, and not from a rollout.
+    :param by_edit: whether the failed worker came from an edit of the job.
     :param rollback_failure: why the previous worker has failed too.
     """
 
@@ -178,6 +178,7 @@ class Halt(_Value, frozen=True):
     sites: tuple[Site, ...]
     retry: tuple[str, ...]
     last_good_url: str = ""
+    suspect: records.Suspect = "Model"
 
 
 class Rollout(_Value, frozen=True):
@@ -185,7 +186,8 @@ class Rollout(_Value, frozen=True):
 
     :param since: when the rollout was halted, or else when it was started or resumed.
     :param left_out: the names of the sites that the rollout does not wait for, by a word such as "offline".
-    :param skip: the command that skips the site of the halt, or else the first site in `stuck`.
+    :param skip: the command that skips the site of the halt, or else the first site in `stuck` or `unready`.
+    :param unready: the updated sites that are not ready, if the rollout has to wait for them.
     :param invalid: what is wrong with an annotation of the Model.
     """
 
@@ -195,11 +197,13 @@ class Rollout(_Value, frozen=True):
     since: str
     sites: int
     updated: int
+    serving: int
     waiting: int = 0
     replacing: tuple[Site, ...] = ()
     left_out: Mapping[str, Sequence[str]] = {}
     halt: Halt | None = None
     stuck: tuple[Site, ...] = ()
+    unready: tuple[Site, ...] = ()
     unprepared: tuple[Site, ...] = ()
     skip: tuple[str, ...] = ()
     invalid: str = ""

@@ -85,7 +85,7 @@ def _tally(rollout: Rollout) -> str:
     parts = [f"{rollout.updated} of {_count(rollout.sites, 'site')} updated"]
     parts += [f"{number} {words}" for number, words in groups if number]
     parts += [f"{len(names)} {reason} ({names_of(names)})" for reason, names in rollout.left_out.items()]
-    return _sanitize(", ".join(parts))
+    return _sanitize(f"{', '.join(parts)}; {rollout.serving} serving")
 
 
 def _indented(text: str, width: int) -> list[str]:

@@ -39,7 +39,7 @@ _CANNOT_RUN = ("CrashLoopBackOff", "CreateContainerError", "RunContainerError")
 
 
 def download_pod(
-    job: Job[Any], workload: Workload, storage: Storage, node: str, *, requests: Requests = None, run: object = 0
+    job: Job[Any], workload: Workload, storage: Storage, node: str, *, requests: Requests = None, run: int = 0
 ) -> dict[str, Any]:
     """Return a pod that runs a worker's downloads, and then the command `true` in each of the worker's images.
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 
 import msgspec
 
@@ -32,6 +33,7 @@ from pysedna.sedna.jobs.children.storage import (
 from pysedna.sedna.jobs.children.worker import Input
 
 Annotations = Mapping[str, str]
+_hash_of = lru_cache(maxsize=256)(spec_hash)  # a rollout compares the ID of its version for each site
 
 
 class Version(Base, frozen=True, kw_only=True):
@@ -57,7 +59,7 @@ class Version(Base, frozen=True, kw_only=True):
     @property
     def id(self) -> str:
         """A short hash that identifies the version."""
-        return spec_hash(self.location)
+        return _hash_of(self.location)
 
 
 @dataclass(frozen=True, slots=True)

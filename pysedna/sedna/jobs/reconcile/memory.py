@@ -20,7 +20,7 @@ from pysedna.sedna.jobs.reconcile.evictions import Evictions
 
 
 class Backoff(NamedTuple):
-    """A write that has failed. The write is sent again at the time `due`, which is `delay` seconds after the failure."""
+    """A write that has failed. The write is sent again at the time `due`, `delay` seconds after the failure."""
 
     write: FailedWrite
     delay: float

@@ -16,7 +16,7 @@ from typing import Any
 from informers import NotFoundError, Object, ObjectKey
 from pysedna.controller import Context, Controller, Manager
 from pysedna.sedna.api.common import MODEL
-from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, ROLLOUT_HALTED, Problem, combine
+from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, ROLLOUT_HALTED, SITES_UNAVAILABLE, Problem, combine
 from pysedna.sedna.jobs.children.references import Version, read_model
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile import record_store, verdicts
@@ -26,8 +26,17 @@ from pysedna.sedna.jobs.reconcile.record_store import RecordStore
 from pysedna.sedna.jobs.reconcile.references import USABLE, Readiness, ReferenceReporter, status
 from pysedna.sedna.jobs.rollouts import waves
 from pysedna.sedna.jobs.rollouts.progress import Progress, progress_of
-from pysedna.sedna.jobs.rollouts.records import REVISION, Site, annotations_of, read_rollout, read_site, rollout_name
-from pysedna.sedna.jobs.rollouts.site import read_deadline
+from pysedna.sedna.jobs.rollouts.records import (
+    REVISION,
+    Rollout,
+    Site,
+    annotations_of,
+    is_abandoned,
+    read_rollout,
+    read_site,
+    rollout_name,
+)
+from pysedna.sedna.jobs.rollouts.site import read_timing
 
 ROLLED_OUT = "RolledOut"
 _BATCH_SECONDS = 0.25  # the sites of a wave report at about the same time
@@ -77,12 +86,12 @@ def _roll_out(
     """
     model, stored, sites = read_model(seen), records.of_model(seen, context), records.sites_of(seen.key)
     rollout = read_rollout(stored)
-    for name in rollout.tickets.keys() - sites.keys() if rollout is not None else ():
-        sites |= _read_again(ObjectKey(seen.namespace, name), seen.name, context)
+    if rollout is not None:
+        sites |= _missing_sites(rollout, sites, seen.key, context)
     limit, resume = waves.read_limit(seen.annotations, len(sites)), waves.read_resume(seen.annotations, rollout, sites)
     if isinstance(resume, Problem) and rollout is not None and not isinstance(model, Problem):
         resume = replace(resume, is_outdated=rollout.version != Version.of(model))  # an edit ends the halted rollout
-    mistake = combine(each for each in (limit, resume, read_deadline(seen.annotations)) if isinstance(each, Problem))
+    mistake = combine(each for each in (limit, resume, read_timing(seen.annotations)) if isinstance(each, Problem))
     if isinstance(model, Problem) or (rollout is None and not sites):
         return None, mistake
     if rollout is not None and rollout.version != Version.of(model):
@@ -104,6 +113,8 @@ def _problem_of(progress: Progress) -> Problem | None:
     """Return why the Model's current version is of no use, if its rollout has shown that."""
     if progress.halt is not None:
         return Problem(ROLLOUT_HALTED, progress.halt_message)
+    if progress.waits_for_unready or len(progress.unready) > progress.serving:
+        return Problem(SITES_UNAVAILABLE, progress.unready_message)
     if progress.waiting and progress.unprepared == progress.waiting and not (progress.updated or progress.replacing):
         return Problem(DOWNLOAD_FAILED, f"no site can get the current version: {progress.unprepared[0].obstacle}")
     return None
@@ -116,12 +127,19 @@ def _verdict(problem: Problem | None) -> verdicts.Verdict:
     return verdicts.failed_with(problem) if problem.reason == ROLLOUT_HALTED else verdicts.blocked_by(problem)
 
 
-def _read_again(record: ObjectKey, model: str, context: Context) -> dict[str, Site]:
-    """Return a site that has a ticket but is not in the cache, unless the API server confirms that the site is gone."""
-    with suppress(NotFoundError):
-        if (site := read_site(context.client.resource(REVISION).get(record))) is not None and site.model == model:
-            return {record.name: site}
-    return {}
+def _missing_sites(rollout: Rollout, cached: waves.Sites, model: ObjectKey, context: Context) -> dict[str, Site]:
+    """Return the sites that have a ticket or have caused the halt, and that only the API server knows.
+
+    A record without an owner holds no place. But it keeps the halt, because its job may be about to be restored.
+    """
+    halted, found = {rollout.halt.record} if rollout.halt is not None else set(), {}
+    for name in (rollout.tickets.keys() | halted) - cached.keys():
+        with suppress(NotFoundError):
+            stored = context.client.resource(REVISION).get(ObjectKey(model.namespace, name))
+            site = read_site(stored)
+            if site is not None and site.model == model.name and (name in halted or not is_abandoned(stored)):
+                found[name] = site
+    return found
 
 
 def _status(
@@ -136,6 +154,7 @@ def _status(
         "phase": phase,
         "sites": progress.sites,
         "updatedSites": updated,
+        "servingSites": progress.serving,
         "progress": f"{updated}/{progress.sites}",
     }
     conditions = set_condition(

@@ -30,9 +30,10 @@ from pysedna.sedna.jobs.children.download_pods import (
     has_downloaded,
     node_constraints,
 )
+from pysedna.sedna.jobs.children.downloader import uses_node_cache
 from pysedna.sedna.jobs.children.downloads import NO_REQUESTS, SMALL_REQUESTS, download_problem, minimum_requests
 from pysedna.sedna.jobs.children.exclusive import lacks_room
-from pysedna.sedna.jobs.children.pod_state import is_active, is_cut_off, is_unaccepted, node_name, pending_message
+from pysedna.sedna.jobs.children.pod_state import is_active, is_cut_off, node_name, pending_message
 from pysedna.sedna.jobs.children.pods import bare_pod
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, REJECTED, Problem, combine
 from pysedna.sedna.jobs.children.references import ResolvedReferences, storage_of
@@ -146,15 +147,10 @@ def _check_successor(successor: Workload, snapshot: JobSnapshot, dry_run: DryRun
     return Problem(error.reason, f"the new worker {what}, so the old worker is kept: {error.message}")
 
 
-def sign_of_life(workload: Workload, snapshot: JobSnapshot, dry_run: DryRun) -> Preparation | None:
-    """Return the pods, without any download, that the worker's nodes have yet to accept, or None if they have done so.
-
-    If the API server rejects such a pod, the node cannot be asked, and counts as alive.
-    """
-    steps = [_step(workload, Storage(), node, snapshot, dry_run, "alive") for node in _nodes(workload, snapshot)]
-    pods, stored = _pods(steps), snapshot.observed.download_pods
-    is_open = any(name not in stored or stored[name].deletion_timestamp or is_unaccepted(stored[name]) for name in pods)
-    return Preparation(pods) if is_open else None
+def has_cache(workload: Workload, snapshot: JobSnapshot) -> bool:
+    """Return False if the worker's successor will have to download again what a download pod has fetched."""
+    specs = (pod["spec"] for pod in snapshot.observed.download_pods_of(workload, snapshot.job))
+    return all(uses_node_cache(spec) or not spec.get("initContainers") for spec in specs)
 
 
 def is_stuck(workload: Workload, snapshot: JobSnapshot) -> bool:
@@ -183,9 +179,7 @@ class _Step(NamedTuple):
     summary: str = "the node cannot be prepared for the new worker"
 
 
-def _step(
-    workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot, dry_run: DryRun, run: object
-) -> _Step:
+def _step(workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot, dry_run: DryRun, run: int) -> _Step:
     build = partial(download_pod, snapshot.job, workload, storage, node, run=run)
     name, observed = build()["metadata"]["name"], snapshot.observed
     doing = "the new model is being downloaded" if storage.init_containers else "the node is being prepared"

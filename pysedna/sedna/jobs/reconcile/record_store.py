@@ -8,11 +8,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 
 from informers import AlreadyExistsError, ConflictError, Event, GroupVersionKind, NotFoundError, Object, ObjectKey
 from pysedna.controller import Cancelled, Context, Manager, Watch, owner_reference, owners
 from pysedna.sedna.api.common import MODEL
-from pysedna.sedna.jobs.rollouts.records import RECORD, REVISION, Site, read_rollout, read_site, rollout_name
+from pysedna.sedna.jobs.rollouts.records import (
+    RECORD,
+    REVISION,
+    Repeating,
+    Site,
+    is_abandoned,
+    read_rollout,
+    read_site,
+    rollout_name,
+)
 
 _BY_OWNER, _BY_MODEL = "records-by-owner", "sites-by-model"
 
@@ -23,19 +33,22 @@ class RecordStore:
     def __init__(self, manager: Manager) -> None:
         cache = manager.informers.informer(REVISION, label_selector=RECORD)
         if _BY_OWNER not in cache.lister.index_names():
-            cache.add_index(_BY_OWNER, lambda record: [record.controller.uid] if record.controller else [])
+            cache.add_index(_BY_OWNER, _owner_of)
             cache.add_index(_BY_MODEL, lambda record: [*map(str, _model_of(record))])
         manager.permit(REVISION, "get", "create", "patch", "delete")
         self._lister = cache.lister
         self._decoded: dict[ObjectKey, dict[Object, Site | None]] = {}
 
     def of_job(self, job: Object, context: Context) -> dict[str, Object]:
-        """Return the records of a job's sites, by name."""
-        return {record.name: record for record in _records_of(job, context)}
+        """Return the records of a job's sites by name, including orphaned and restored records."""
+        # An owner reference in another namespace can only be forged or copied.
+        find = partial(context.lister(REVISION).by_index, _BY_OWNER, namespace=job.namespace)
+        return {record.name: record for record in (*find(job.uid), *find(f"{job.kind}/{job.name}"))}
 
     def of_model(self, model: Object, context: Context) -> Object | None:
-        """Return the record of a Model's rollout, or None if the Model owns none."""
-        return next((record for record in _records_of(model, context) if record.name == rollout_name(model)), None)
+        """Return the record of a Model's rollout, which may be orphaned or restored, or None if there is no record."""
+        stored = context.lister(REVISION).get(ObjectKey(model.namespace, rollout_name(model)))
+        return None if stored is None or _is_foreign(stored, model) else stored
 
     def sites_of(self, model: ObjectKey) -> dict[str, Site]:
         """Return the sites that use a Model, by the names of their records. Only changed records are decoded again."""
@@ -59,7 +72,7 @@ class RecordStore:
             for name, ticket in rollout.tickets.items() if rollout is not None else ():
                 stored = self._lister.get(ObjectKey(record.namespace, name))
                 site = read_site(stored)
-                if stored and site and site.answered < ticket.number and site.checking_since is None:
+                if stored and site and site.answered < ticket.number and not isinstance(site.download, Repeating):
                     yield from jobs_of(stored)
 
         def with_model(record: Object) -> Iterator[ObjectKey]:
@@ -80,7 +93,7 @@ class RecordStore:
 def save(
     context: Context, owner: Object, name: str, stored: Object | None, annotations: Mapping[str, str | None]
 ) -> bool:
-    """Create or update a record, unless it already has the annotations. Return whether the record was written.
+    """Create, adopt or update a record as far as necessary. Return whether its annotations have changed.
 
     :param stored: the record as the reconcile has read it, or None if there was none.
     :raises Cancelled: the record has changed on the server, or its owner has been deleted.
@@ -93,25 +106,30 @@ def save(
         "labels": {RECORD: "rollout" if owner.kind == MODEL.kind else "site"},
         "ownerReferences": [owner_reference(owner, block_owner_deletion=False)],
     }
+    is_owned = stored is not None and stored.controller is not None
     with _unless_stale():
-        if stored is None:
+        if not is_owned:
             # The cache may still have an owner that a user has deleted with --cascade=orphan. If we gave the orphaned
             # record back to that owner, the garbage collector would delete the record. So we read the owner from the
             # server first, as Kubernetes' controllers do before they adopt an object (`RecheckDeletionTimestamp`).
             live = context.client.resource(owner.api_version, owner.kind).get(owner.key)
             if (live.uid, live.deletion_timestamp) != (owner.uid, None):
                 raise Cancelled(f"{owner.kind} {owner.name} has been deleted")
+        if stored is None:
             given = {key: value for key, value in changed.items() if value is not None}
             metadata = {"name": name, "namespace": owner.namespace, "annotations": given, **identity}
             try:
                 resource.create({"metadata": metadata, "data": {}, "revision": 1})
             except AlreadyExistsError:
-                # Either the cache is stale, or someone has removed what the cache finds the record by.
-                resource.patch(ObjectKey(owner.namespace, name), {"metadata": identity})
+                existing = resource.get(ObjectKey(owner.namespace, name))
+                if _is_foreign(existing, owner):  # an earlier owner was deleted, and the garbage collector is late
+                    resource.delete(existing.key, uid=existing.uid)
+                else:  # either the cache is stale, or someone has removed what the cache finds the record by
+                    resource.patch(existing.key, {"metadata": identity})
                 raise
-        elif changed:
-            patch = {"metadata": {"resourceVersion": stored.resource_version, "annotations": changed}}
-            resource.patch(stored.key, patch)
+        elif changed or not is_owned:
+            update = {"resourceVersion": stored.resource_version, "annotations": changed}
+            resource.patch(stored.key, {"metadata": update if is_owned else {**update, **identity}})
     return bool(changed)
 
 
@@ -131,9 +149,15 @@ def _unless_stale() -> Iterator[None]:
         raise Cancelled("a record of a rollout has changed") from None
 
 
-def _records_of(owner: Object, context: Context) -> list[Object]:
-    """Return the records of a job or Model. An owner reference in another namespace can only be forged or copied."""
-    return context.lister(REVISION).by_index(_BY_OWNER, owner.uid, namespace=owner.namespace)
+def _owner_of(record: Object) -> list[str]:
+    """Return the UID of a record's owner or, for a site's record without an owner, the kind and name of the job."""
+    if record.controller is not None:
+        return [record.controller.uid]
+    return [f"{site.kind}/{site.name}"] if (site := read_site(record)) is not None else []
+
+
+def _is_foreign(record: Object, owner: Object) -> bool:
+    return record.controller is not None and record.controller.uid != owner.uid
 
 
 def _is_rollout(record: Object) -> bool:
@@ -141,7 +165,7 @@ def _is_rollout(record: Object) -> bool:
 
 
 def _model_of(record: Object) -> list[ObjectKey]:
-    site = None if _is_rollout(record) else read_site(record)
+    site = None if _is_rollout(record) or is_abandoned(record) else read_site(record)
     return [ObjectKey(record.namespace, site.model)] if site is not None and site.model else []
 
 

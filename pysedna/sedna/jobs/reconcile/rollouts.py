@@ -20,6 +20,7 @@ import msgspec
 from informers import Object
 from informers.kinds import DEPLOYMENT, POD
 from informers.redaction import redact
+from pysedna.controller import is_paused
 from pysedna.sedna.api import Model
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.checks import check_saved_template
@@ -41,8 +42,11 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Replacements, Sit
 from pysedna.sedna.jobs.reconcile.preparation import DryRun, Preparation
 from pysedna.sedna.jobs.rollouts import site as rules
 from pysedna.sedna.jobs.rollouts.records import (
+    GoingBack,
+    OnTrial,
     Revision,
     Rollout,
+    Settled,
     Site,
     annotations_of,
     read_site,
@@ -155,25 +159,31 @@ class _SiteView:
         self._saved, dropped = self._if_allowed(read_template(self._stored), "the template that last worked")
         deployed = None if self._deployment is None else self._deployment.to_dict()["spec"]["template"]
         self._deployed, unsaved = self._if_allowed(deployed, f"the template of Deployment {given.name}")
-        site = read_site(self._stored) or Site(kind=job.kind, name=job.name, worker=worker.type)
+        self._rollout = observed.rollouts.get(worker.model)
+        site = read_site(self._stored) or self._new_site()
         if is_renumbered:
-            self._live, self._saved, site = None, None, msgspec.structs.replace(site, trial=None, failure=None)
+            self._live, self._saved, site = None, None, msgspec.structs.replace(site, stage=Settled(), failure=None)
         good = site.good if self._saved is not None else None
         forbidden = unsaved or dropped or (site.forbidden if good is None else None)
         self._warning = forbidden if forbidden != site.forbidden else None
         self._site = msgspec.structs.replace(site, model=worker.model, node=given.node, good=good, forbidden=forbidden)
-        self._rollout = observed.rollouts.get(worker.model)
-        self._ticket = self._rollout.tickets.get(self._name) if self._rollout is not None else None
         model = snapshot.references.models.get(worker.model)
         self._version = Version.of(model) if isinstance(model, Model) else None
         of_model = (model.metadata.annotations or {}) if isinstance(model, Model) else {}
-        deadline = rules.read_deadline(job.annotations, of_model)
-        self._mistake = deadline if isinstance(deadline, Problem) else None
-        self._deadline = rules.DEFAULT_DEADLINE if isinstance(deadline, Problem) else deadline
+        self._is_model_paused = bool(of_model) and is_paused({"metadata": {"annotations": of_model}})
+        timing = rules.read_timing(job.annotations, of_model)
+        self._mistake = timing if isinstance(timing, Problem) else None
+        self._timing = rules.Timing() if isinstance(timing, Problem) else timing
+
+    def _new_site(self) -> Site:
+        """Return the first record. If an earlier job of the same name has caused a halt, this record comes after it."""
+        job, halt = self._snapshot.job, self._rollout.halt if self._rollout is not None else None
+        site = Site(kind=job.kind, name=job.name, worker=self._given.worker.type)
+        return rules.answer(site, halt.failure.ticket) if halt is not None and halt.record == self._name else site
 
     def stay(self) -> _Result:
         """Return the result for a reconcile that leaves the record as it is."""
-        revision = rules.revision_to_run(self._site, self._worker(), self._rollout)
+        revision = rules.revision_to_run(self._site, self._facts())
         workload, record = self._workload_for(self._site, revision), SiteRecord(self._name, self._stored, None)
         return _Result(self._given, workload, self._is_behind(revision), record)
 
@@ -182,90 +192,79 @@ class _SiteView:
 
         :param unchecked: why it is unknown whether new pods may use the node's cache. No replacement begins then.
         """
-        rollout, worker = self._rollout, self._worker()
-        site, question = self._judge(worker, dry_run, now)
-        goal, download = rules.goal_of(site, worker, rollout), Preparation()
-        if goal is not None:
-            if_prepared = rules.proceed(site, worker, rollout, self._ticket, goal, None, now)
-            # Check the new pod if the old worker would stop now. Also keep checking after a rejection. Otherwise the
-            # site would count as prepared again, get a new ticket, and decline that ticket, in an endless loop.
-            check = bool(site.obstacle) or rules.revision_to_run(if_prepared, worker, rollout) == goal
-            download = self._prepare(self._at(goal.version, site), site, dry_run, unchecked, check=check)
-        site = rules.proceed(site, worker, rollout, self._ticket, goal, download.problem, now)
-        revision = rules.revision_to_run(site, worker, rollout)
+        facts = self._facts()
+        site = rules.judge(self._site, facts, now)
+        if site.good is not None and site.good.spec_hash == facts.live and facts.health.startup == "ready":
+            self._saved = self._live_template(site.version, site) or self._saved
+        goal = rules.goal_of(site, facts)
+        download = Preparation() if goal is None else self._download(goal, site, facts, dry_run, unchecked, now)
+        site = rules.proceed(site, facts, goal, download.problem, now)
+        revision = rules.revision_to_run(site, facts)
         if goal == revision:  # the replacement has begun
             goal, download = None, Preparation()
 
         workload, room = self._workload_for(site, revision), Preparation()
-        if workload is not None and not rules.is_going_back(site) and preparation.is_stuck(workload, self._snapshot):
+        if workload and not isinstance(site.stage, GoingBack) and preparation.is_stuck(workload, self._snapshot):
             room = self._prepare(workload, site, dry_run, unchecked, check=True)
-        is_unseen = self._stored is None and worker.live is None  # such a worker needs no record yet
+        is_unseen = self._stored is None and facts.live is None  # such a worker needs no record yet
         annotations = None if is_unseen else annotations_of(site, self._saved)
-        has_begun = site.trial is not None and site.trial.spec_hash != (self._site.trial and self._site.trial.spec_hash)
-        steps = (question, download, room)
-        waits = [rules.seconds_left(site, worker, now), *(step.retry_after for step in steps)]
+        is_acted_on = revision.spec_hash != facts.live
+        waits = [rules.seconds_left(site, facts, now), download.retry_after, room.retry_after]
+        waits += [_LOOK_SECONDS] if site.target not in (None, self._site.target) else []
         return _Result(
             self._given,
             workload if room.problem is None else None,
             self._is_behind(revision),
-            SiteRecord(
-                self._name,
-                self._stored,
-                annotations,
-                is_acted_on=revision.spec_hash != worker.live,
-                warning=self._warning,
-            ),
-            self._problem(site, worker, revision, goal, download.problem or room.problem or self._mistake),
-            {name: pod for step in steps for name, pod in step.pods.items()},
-            min((wait for wait in (*waits, _LOOK_SECONDS if has_begun else None) if wait is not None), default=None),
+            SiteRecord(self._name, self._stored, annotations, is_acted_on=is_acted_on, warning=self._warning),
+            _problem(site, facts, goal, download.problem or room.problem or self._mistake),
+            {**download.pods, **room.pods},
+            min((wait for wait in waits if wait is not None), default=None),
         )
 
-    def _judge(self, worker: rules.Worker, dry_run: DryRun, now: float) -> tuple[Site, Preparation]:
-        """Return the judged site, and the pods with which its node has yet to show that it is alive.
-
-        If the live template works, this method also saves that template.
-        """
-        site, question = rules.judge(self._site, worker, self._rollout, self._ticket, now), None
-        if rules.awaits_sign_of_life(site, worker, now):
-            question = preparation.sign_of_life(self._at(site.version, site), self._snapshot, dry_run)
-            if question is None:
-                site = rules.judge(site, replace(worker, has_answered=True), self._rollout, self._ticket, now)
-        if site.good is not None and site.good.spec_hash == worker.live and worker.phase == "ready":
-            self._saved = self._live_template(site.version, site) or self._saved
-        return site, question or Preparation()
+    def _download(
+        self, goal: Revision, site: Site, facts: rules.Facts, dry_run: DryRun, unchecked: Problem | None, now: float
+    ) -> Preparation:
+        """Return how far the node is prepared for `goal`. While the Model is paused, no download starts."""
+        if facts.is_model_paused and rules.needs_ticket(site, facts):
+            started = self._snapshot.observed.download_pods_of(self._spec, self._snapshot.job)
+            paused = Problem(WAITING_FOR_WAVE, f"the old worker keeps running while Model {site.model} is paused")
+            return Preparation({pod.name: pod for pod in started}, paused)
+        # Check the new pod if the old worker would stop now. Also keep checking after a rejection. Otherwise the site
+        # would count as prepared again, get a new ticket, and decline that ticket, in an endless loop.
+        check = bool(site.obstacle) or rules.proceed(site, facts, goal, None, now).target == goal.spec_hash
+        return self._prepare(self._at(goal.version, site), site, dry_run, unchecked, check=check)
 
     def _prepare(
         self, successor: Workload, site: Site, dry_run: DryRun, unchecked: Problem | None, *, check: bool
     ) -> Preparation:
         if (problem := self._mistake or unchecked) is not None:
             return Preparation(problem=Problem(problem.reason, _shown(problem.message)))
-        found = preparation.prepare(successor, self._snapshot, dry_run, run=site.checks, check=check)
+        found = preparation.prepare(successor, self._snapshot, dry_run, run=site.repeats, check=check)
         return replace(found, problem=found.problem and Problem(found.problem.reason, _shown(found.problem.message)))
 
-    def _worker(self) -> rules.Worker:
-        site, live = self._site, self._live
-        to_run = live if site.trial is None else site.trial.spec_hash
+    def _facts(self) -> rules.Facts:
+        site = self._site
+        to_run = self._live if site.target is None else site.target
         health = worker_health.health(self._spec, self._snapshot, to_run, was_offline=site.state == "Offline")
-        versions = (self._version, site.version)
-        return rules.Worker(
+        return rules.Facts(
             latest=Revision(spec_hash=self._spec.spec_hash, version=self._version),
             with_version=lambda version: Revision(spec_hash=self._at(version, site).spec_hash, version=version),
-            live=live,
-            state=health.state,
-            phase=health.phase,
-            cause=_shown(health.cause),
-            pods=health.pods,
-            has_probe=health.has_probe,
-            deadline=self._deadline,
+            live=self._live,
+            health=health._replace(cause=_shown(health.cause)),
+            rollout=self._rollout,
+            ticket=self._rollout.tickets.get(self._name) if self._rollout is not None else None,
+            timing=self._timing,
+            is_model_paused=self._is_model_paused,
             is_bare_pod=self._spec.kind == POD,
-            can_save=any(self._live_template(each, site) for each in versions),
+            can_save=any(self._live_template(each, site) for each in (self._version, site.version)),
+            has_cache=preparation.has_cache(self._spec, self._snapshot),
         )
 
     def _at(self, version: Version | None, site: Site) -> Workload:
         """Return the workload for the job's spec and a version of the Model."""
         workload = self._spec if version == self._version else with_version(self._spec, version, self._snapshot)
         keep = site.good.spec_hash if site.good is not None else self._live or ""
-        return replace(workload, keep="" if keep == workload.spec_hash else keep, deadline=int(self._deadline))
+        return replace(workload, keep="" if keep == workload.spec_hash else keep, deadline=int(self._timing.deadline))
 
     def _if_allowed(
         self, template: Mapping[str, Any] | None, what: str
@@ -300,7 +299,7 @@ class _SiteView:
         if self._deployment is None and self._spec.kind == DEPLOYMENT and self._live == revision.spec_hash:
             return self._spec if self._spec.spec_hash == revision.spec_hash else None  # an adopted pod keeps serving
         built = self._at(revision.version, site)
-        if built.spec_hash == revision.spec_hash and not rules.is_going_back(site):
+        if built.spec_hash == revision.spec_hash and not isinstance(site.stage, GoingBack):
             return built
         template = self._saved if site.good is not None and site.good.spec_hash == revision.spec_hash else None
         if self._deployed is not None and self._live == revision.spec_hash:
@@ -311,6 +310,7 @@ class _SiteView:
         template = downloader.with_own_image(downloader.with_allowed_cache(template))
         # If the node has had no room for two pods, the way back has no room for two pods either.
         stops_first = self._deployment is None or deployments.is_recreated(self._deployment)
+        template = labels.with_uid(template, self._snapshot.job, built.slot)
         node = pinned_node(template["spec"])
         return replace(
             built,
@@ -321,29 +321,35 @@ class _SiteView:
             saved=template,
         )
 
-    def _problem(
-        self, site: Site, worker: rules.Worker, running: Revision, goal: Revision | None, obstacle: Problem | None
-    ) -> Problem | None:
-        """Return why the worker does not run the template for the current spec and Model."""
-        failure, back = site.failure, None
-        is_good = site.good is not None and site.good.spec_hash == running.spec_hash
-        if failure is not None and is_good and failure.spec_hash != running.spec_hash:
-            verb = "is going back" if rules.is_going_back(site) else "went back"
-            back = Problem(ROLLED_BACK, f"{verb} to the template that last worked, because {failure.cause}")
-            if failure.rollback_cause and site.state != "Serving":
-                message = f"{failure.cause}; the template that last worked fails too: {failure.rollback_cause}"
-                back = Problem(ROLLBACK_FAILED, message)
-        elif failure is not None and site.good is None and site.forbidden and failure.spec_hash == running.spec_hash:
-            back = Problem(ROLLBACK_FAILED, f"{failure.cause}; {site.forbidden.message}")
-        if goal is not None and rules.needs_ticket(site, goal, worker):
-            rollout = f"the rollout of Model {site.model}"
-            if self._rollout is not None and rules.is_stopped(site, worker, self._rollout):
-                if site.name not in self._rollout.skipped:
-                    return back or Problem(ROLLOUT_HALTED, f"{rollout} is halted, so the old model is kept")
-                skipped = Problem(SKIPPED, f"{rollout} skips this site, so the old model is kept")
-                return skipped if back is None or site.state == "Serving" else back
-            obstacle = obstacle or Problem(WAITING_FOR_WAVE, f"the old model is kept until {rollout} reaches this site")
-        return combine([back and replace(back, is_outdated=goal is not None), obstacle])
+
+def _problem(site: Site, facts: rules.Facts, goal: Revision | None, obstacle: Problem | None) -> Problem | None:
+    """Return why the worker does not run the template for the current spec and Model."""
+    running, rollout = rules.revision_to_run(site, facts), f"the rollout of Model {site.model}"
+    back = _setback(site, running)
+    if goal is None and facts.skips(site) and running.version != facts.latest.version:
+        skipped = Problem(SKIPPED, f"{rollout} skips this site, so the old model is kept")
+        return skipped if back is None or site.state == "Serving" else back
+    if goal is not None and rules.needs_ticket(site, facts):
+        if facts.is_halted:
+            return back or Problem(ROLLOUT_HALTED, f"{rollout} is halted, so the old worker keeps running")
+        obstacle = obstacle or Problem(WAITING_FOR_WAVE, f"the old worker runs until {rollout} reaches this site")
+    return combine([back and replace(back, is_outdated=goal is not None), obstacle])
+
+
+def _setback(site: Site, running: Revision) -> Problem | None:
+    """Return why a site has gone back or cannot go back, if that is the case."""
+    if (failure := site.failure) is None:
+        return None
+    if site.good is None and site.forbidden and failure.spec_hash == running.spec_hash:
+        return Problem(ROLLBACK_FAILED, f"{failure.cause}; {site.forbidden.message}")
+    is_back = site.good is not None and site.good.spec_hash == running.spec_hash != failure.spec_hash
+    if not is_back or isinstance(site.stage, OnTrial):
+        return None
+    if failure.rollback_cause and site.state != "Serving":
+        message = f"{failure.cause}; the template that last worked fails too: {failure.rollback_cause}"
+        return Problem(ROLLBACK_FAILED, message)
+    verb = "is going back" if isinstance(site.stage, GoingBack) else "went back"
+    return Problem(ROLLED_BACK, f"{verb} to the template that last worked, because {failure.cause}")
 
 
 def _node_of(deployment: Object) -> str:

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import NamedTuple
 
 from informers import Object
 from informers.kinds import DEPLOYMENT, POD
 from informers.objects import failure_message
 from pysedna.controller import is_paused
 from pysedna.sedna.jobs.children import deployments, labels
+from pysedna.sedna.jobs.children.pinning import node_names
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
     is_active,
@@ -31,20 +31,10 @@ from pysedna.sedna.jobs.children.pod_state import (
 )
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
-from pysedna.sedna.jobs.rollouts.records import State
-from pysedna.sedna.jobs.rollouts.site import Phase
+from pysedna.sedna.jobs.rollouts.records import Pods, State
+from pysedna.sedna.jobs.rollouts.site import Health, Startup
 
 ACCEPT_SECONDS = 30.0  # how long a reachable kubelet may take to accept a new pod
-
-
-class Health(NamedTuple):
-    """The fields of `rollouts.site.Worker` that depend on pods."""
-
-    state: State
-    phase: Phase
-    cause: str
-    pods: str
-    has_probe: bool
 
 
 def live_hash(workload: Workload, snapshot: JobSnapshot) -> str | None:
@@ -75,26 +65,29 @@ def health(workload: Workload, snapshot: JobSnapshot, spec_hash: str | None, *, 
     adopted = deployment.annotations.get(labels.ADOPTED) if deployment is not None else None
     own = [pod for pod in pods if (labels.spec_hash_of(pod, kind) or adopted) == spec_hash]
     active = [*filter(is_active, own)]
-    phase: Phase = "starting"
+    startup: Startup = "under way"
     if active and all(map(is_ready, active)) and (deployment is None or deployments.is_available(deployment)):
-        phase, cause = "ready", ""
+        startup, cause = "ready", ""
     elif cause := _error(replace(workload, spec_hash=spec_hash or ""), own, snapshot):
-        phase = "failing"
+        startup = "error"
     else:
         cause = next(filter(None, map(_wait, active)), "")
         stops_first = deployment is None or deployments.is_recreated(deployment)
         old = [*pods, *observed.earlier, *observed.stopping_beside(workload, snapshot.job)]
-        phase = "stopping" if not active and stops_first and any(map(may_run, old)) else phase
+        startup = "behind old pods" if not active and stops_first and any(map(may_run, old)) else startup
 
-    state: State = "Failing" if phase == "failing" else "Starting"
+    state: State = "Failing" if startup == "error" else "Starting"
     if deployment is not None and _is_idle(deployment):
         state = "Paused"
     elif _is_offline(workload, pods, snapshot, 0.0 if was_offline else ACCEPT_SECONDS):
         state = "Offline"
     elif any(map(is_ready, pods)):
         state = "Serving"
-    identity = labels.spec_hash([[pod.uid, restarts(pod)] for pod in active]) if phase == "ready" else ""
-    return Health(state, phase, cause, identity, phase == "ready" and all(map(_has_probes, active)))
+    uids = labels.spec_hash([pod.uid for pod in active])
+    summary = Pods(uids=uids, restarts=sum(map(restarts, active)), are_ready=all(map(is_ready, active)))
+    nodes = {node for pod in (*pods, *observed.lost_of(workload, snapshot.job)) for node in node_names(pod)}
+    leaves = state == "Offline" and workload.node not in nodes
+    return Health(state, startup, cause, summary, is_vacant=leaves or (state == "Paused" and not pods))
 
 
 def requeue_after(snapshot: JobSnapshot) -> float | None:
@@ -143,7 +136,3 @@ def _is_offline(workload: Workload, pods: Sequence[Object], snapshot: JobSnapsho
     if nodes := {node_name(pod) for pod in active} - {""}:
         return nodes <= silent
     return any(map(may_run, observed.lost_of(workload, job)))
-
-
-def _has_probes(pod: Object) -> bool:
-    return all(each.get("readinessProbe") or each.get("startupProbe") for each in pod["spec"].get("containers") or ())

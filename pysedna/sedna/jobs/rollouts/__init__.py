@@ -6,7 +6,7 @@ together, and each writes only its own records:
 - The controller of a job runs the rules in `site`. A site prepares its replacement, puts the new worker on trial, and
   goes back to the template that last worked if the trial fails.
 - The controller of Models runs the rules in `waves`. These rules give *tickets* to a few sites at a time, and halt the
-  rollout when a site has to go back. A running worker gets another version of its Model only with a ticket.
+  rollout when a site has to go back. A worker that serves a Model is replaced only with a ticket.
 
 The module `records` describes what the controllers store, and `progress` summarizes a rollout for people.
 """

@@ -13,7 +13,16 @@ from typing import Literal
 from informers import ObjectKey
 from informers.support import redact_url
 from pysedna.sedna.jobs.rollouts.records import Halt, Rollout, Site
-from pysedna.sedna.jobs.rollouts.waves import RESUME, Resume, Sites, is_complete, is_updated, is_waiting
+from pysedna.sedna.jobs.rollouts.waves import (
+    RESUME,
+    Resume,
+    Sites,
+    is_complete,
+    is_prepared,
+    is_unready,
+    is_updated,
+    is_waiting,
+)
 
 Phase = Literal["Running", "Complete", "Halted"]
 _NAMES = 3  # how many sites a message names
@@ -25,10 +34,13 @@ class Progress:
 
     :param skipped: the names of the sites that a user has skipped.
     :param last_good_url: the redacted URL of the last good version before the current version, or "".
-    :param updated: the sites that serve the version.
+    :param updated: the sites that are up to date, whether or not they serve at the moment.
     :param replacing: the sites that have a ticket. They are being replaced, or are going back.
-    :param waiting: the sites that serve an older version, and have yet to be replaced.
+    :param waiting: the sites that serve, and have yet to be replaced.
     :param left_out: the sites that are offline, paused, skipped, starting or broken.
+    :param serving: how many sites of all groups have a ready worker.
+    :param unready: the updated sites that count against the limit, because they are not ready.
+    :param waits_for_unready: these sites leave no place for the sites that are prepared.
     """
 
     model: ObjectKey
@@ -41,6 +53,9 @@ class Progress:
     replacing: Sequence[Site]
     waiting: Sequence[Site]
     left_out: Sequence[Site]
+    serving: int
+    unready: Sequence[Site]
+    waits_for_unready: bool
 
     @property
     def sites(self) -> int:
@@ -50,8 +65,7 @@ class Progress:
     @property
     def stuck(self) -> list[Site]:
         """The sites that went offline or were paused during their replacement, and keep their places in the wave."""
-        holding = (site for site in self.replacing if site.ticket is not None and not site.ticket.is_free)
-        return [site for site in holding if site.state in ("Offline", "Paused") and site.trial is not None]
+        return [site for site in self.replacing if site.state in ("Offline", "Paused") and site.ticket is not None]
 
     @property
     def unprepared(self) -> list[Site]:
@@ -72,15 +86,28 @@ class Progress:
             return ""
         retry, skip = shlex.join(self.command()), shlex.join(self.command(self.halt.site))
         known = f" (the last good URL is {self.last_good_url})" if self.last_good_url else ""
-        advice = f"correct the Model{known}, or retry with `{retry}`, or skip the site with `{skip}`"
-        return f"the rollout has halted at {self.halt.site}: {self.halt.cause}; {advice}"
+        model, job = f"the Model{known}", f"{self.halt.kind} {self.halt.site}"
+        suspect = {"Model": model, "service": job, "both": f"{job} or {model}"}[self.halt.failure.suspect]
+        advice = f"correct {suspect}, or retry with `{retry}`, or skip the site with `{skip}`"
+        return f"the rollout has halted at {self.halt.site}: {self.halt.failure.cause}; {advice}"
+
+    @property
+    def unready_message(self) -> str:
+        """Which sites are `unready`, and the command to go on if the rollout has to wait for them."""
+        message = f"updated, but not ready: {_names(self.unready)}"
+        if not self.waits_for_unready:
+            return message
+        name = self.unready[0].name
+        return f"{message}; the rollout waits for {name}, unless you skip it with `{shlex.join(self.command(name))}`"
 
     @property
     def message(self) -> str:
         """What the rollout has achieved and what it waits for, and the commands with which a user can help."""
-        parts = [f"{len(self.updated)} of {self.sites} sites serve the current version"]
+        parts = [f"{len(self.updated)} of {self.sites} sites are up to date, {self.serving} serving"]
         if self.halt is not None:
             return f"{parts[0]}; {self.halt_message}"
+        if self.unready:
+            parts.append(self.unready_message)
         if self.replacing:
             parts.append(f"being replaced: {_names(self.replacing)}")
         for site in self.stuck[:1]:
@@ -91,7 +118,7 @@ class Progress:
             parts += [f"skip the site with `{shlex.join(self.command(site.name))}`"] if self.updated else []
         if absent := [site for site in self.left_out if site.name not in self.skipped]:
             parts.append(f"offline, paused or broken: {_names(absent)}")
-        if skipped := [site for site in self.left_out if site.name in self.skipped]:
+        if skipped := [site for site in (*self.left_out, *self.updated) if site.name in self.skipped]:
             include = shlex.join(replace(self, skipped=()).command())
             parts.append(f"skipped: {_names(skipped)}; include these sites again with `{include}`")
         return "; ".join(parts)
@@ -103,13 +130,27 @@ def progress_of(model: ObjectKey, rollout: Rollout, sites: Sites) -> Progress:
     for name, site in sorted(sites.items()):
         if name in rollout.tickets:
             replacing.append(site)
-        elif is_updated(site, rollout):
-            updated.append(site)
+        elif is_waiting(site, rollout):
+            waiting.append(site)
         else:
-            (waiting if is_waiting(site, rollout) else left_out).append(site)
+            went_back = site.failure is not None and site.failure.suspect == "service"
+            (updated if is_updated(site, rollout) and not went_back else left_out).append(site)
+    unready = [site for site in updated if is_unready(site, rollout)]
+    is_idle = rollout.halt is None and not replacing and any(is_prepared(site, rollout) for site in waiting)
     phase: Phase = "Halted" if rollout.halt is not None else "Complete" if is_complete(rollout, sites) else "Running"
     last_good_url = "" if rollout.previous is None else redact_url(rollout.previous.url)
-    return Progress(model, phase, rollout.attempt, rollout.halt, rollout.skipped, last_good_url, *groups)
+    return Progress(
+        model,
+        phase,
+        rollout.attempt,
+        rollout.halt,
+        rollout.skipped,
+        last_good_url,
+        *groups,
+        serving=sum(site.state == "Serving" for site in sites.values()),
+        unready=unready,
+        waits_for_unready=is_idle and bool(unready),
+    )
 
 
 def _names(sites: Sequence[Site]) -> str:

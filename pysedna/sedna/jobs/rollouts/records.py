@@ -30,6 +30,9 @@ TEMPLATE = f"{GROUP}/last-good-template"
 State = Literal["Serving", "Starting", "Failing", "Offline", "Paused"]
 """Whether a site has a ready pod, waits for one, has a pod that reports an error, is silent, or must not be changed."""
 
+Suspect = Literal["Model", "service", "both"]
+"""What was edited between the template that last worked and a template that has failed."""
+
 T = TypeVar("T")
 
 
@@ -41,47 +44,101 @@ class Revision(Base, frozen=True, kw_only=True):
 
 
 class Ticket(Base, frozen=True, kw_only=True):
-    """The permission for one site to replace its worker.
+    """A place in a wave, which permits one site to replace its worker.
 
     :param number: grows with each ticket for the same site.
-    :param version: the `Version.id` that the new worker must have.
+    :param version: the `Version.id` that the Model had when the ticket was issued.
     :param attempt: the `Rollout.attempt` in which the ticket was issued.
-    :param is_free: the ticket takes no place in a wave, because the site was not serving anyway.
-    :param has_failed: the rollout has noticed that the site had to go back.
     """
 
     number: int
     version: str
     attempt: str
-    is_free: bool = False
-    has_failed: bool = False
 
 
-class Trial(Base, frozen=True, kw_only=True):
-    """A template that has yet to prove that it works.
+class Pods(Base, frozen=True, kw_only=True):
+    """The pods of one template: a hash of their UIDs, the restarts of their containers, and their readiness."""
 
+    uids: str = ""
+    restarts: int = 0
+    are_ready: bool = False
+
+
+class Settled(Base, frozen=True, kw_only=True, tag=True):
+    """The stage in which the worker keeps its template.
+
+    :param had_place: the template has replaced a serving worker, and has passed its trial.
+    """
+
+    had_place: bool = False
+
+
+class OnTrial(Base, frozen=True, kw_only=True, tag=True):
+    """The stage in which a template has yet to prove that it works.
+
+    :param ticket: the place that the site holds, unless the replacement needed no place.
     :param started: since when the new worker has had the chance to start. None while the old worker stops, and while
         the site is offline or paused.
-    :param ready: since when the pods that `pods` identifies have been ready without a restart.
+    :param ready: since when `pods` have been ready.
     """
 
     spec_hash: str
+    ticket: Ticket | None = None
     started: float | None = None
     ready: float | None = None
-    pods: str = ""
+    pods: Pods | None = None
+
+
+class GoingBack(Base, frozen=True, kw_only=True, tag=True):
+    """The stage in which the template that last worked has yet to become ready again. See `OnTrial` for the fields."""
+
+    spec_hash: str
+    ticket: Ticket | None = None
+    started: float | None = None
+
+
+class Blocked(Base, frozen=True, kw_only=True, tag=True):
+    """The node cannot be prepared for the next template."""
+
+    cause: str
+
+
+class Fetched(Base, frozen=True, kw_only=True, tag=True):
+    """The node has everything for the next template, and the site asks for a ticket.
+
+    :param version: the `Version.id` that the Model has.
+    :param expires: if the node has no cache, the download has only shown that the URL works, and only until this time.
+    """
+
+    spec_hash: str
+    version: str
+    expires: float | None = None
+
+
+class Repeating(Base, frozen=True, kw_only=True, tag=True):
+    """The site has got a ticket after its download had expired, and repeats the download before it answers."""
+
+    since: float
 
 
 class Failure(Base, frozen=True, kw_only=True):
     """A template that has failed its trial.
 
-    :param ticket: the ticket with which the trial began, if any.
+    :param ticket: the place that the site held, if any.
+    :param attempt: the `Rollout.attempt` at the time of the failure.
     :param rollback_cause: why the template that last worked has failed too, if it has.
     """
 
     spec_hash: str
     cause: str
+    suspect: Suspect = "Model"
     ticket: Ticket | None = None
+    attempt: str = ""
     rollback_cause: str = ""
+
+    def belongs_to(self, rollout: Rollout) -> bool:
+        """Return whether the trial began or failed in the rollout's current attempt."""
+        return rollout.attempt in (self.attempt, self.ticket and self.ticket.attempt)
 
 
 class Site(Base, frozen=True, kw_only=True):
@@ -90,20 +147,13 @@ class Site(Base, frozen=True, kw_only=True):
     :param kind: the kind of the worker's job.
     :param name: the name of the worker's job. People know the site by this name.
     :param model: the name of the Model that the job's spec gives to the worker, if any.
-    :param cause: why the site is in the state Failing.
-    :param unready_since: since when a worker that is not on trial has had no ready pod.
+    :param stage: see the table in the module `site`.
+    :param download: the result of the download pod for a replacement that needs a ticket, if there is a result.
     :param version: the version of the Model that the worker runs, or is about to run.
     :param good: the template that last worked. The template itself is in the annotation `TEMPLATE`.
     :param forbidden: why the running template is not saved, or why the saved template was dropped.
-    :param bad_template: the template part of the job's spec hash, if an edit of the job itself has failed.
-    :param ticket: the ticket with which the latest replacement began, if that replacement needed one.
     :param answered: the number of the last ticket that the site has used or declined.
-    :param waiting: the spec hash with which the site has been waiting for a ticket since before a halt.
-    :param obstacle: why the download pod cannot fetch the Model's current version.
-    :param prepared: the `Version.id` that the download pod has fetched.
-    :param prepared_at: when the manager first saw that the download pod had succeeded.
-    :param checks: how often the download pod was repeated because its result was too old.
-    :param checking_since: when the site began to repeat the download pod for the ticket that it has yet to answer.
+    :param repeats: how often the site has repeated a download. The number goes into the name of the download pod.
     """
 
     kind: str
@@ -112,29 +162,43 @@ class Site(Base, frozen=True, kw_only=True):
     node: str = ""
     model: str = ""
     state: State = "Starting"
-    cause: str = ""
-    unready_since: float | None = None
+    stage: Settled | OnTrial | GoingBack = Settled()
+    download: Blocked | Fetched | Repeating | None = None
     version: Version | None = None
     good: Revision | None = None
     forbidden: Problem | None = None
-    trial: Trial | None = None
     failure: Failure | None = None
-    bad_template: str = ""
-    ticket: Ticket | None = None
     answered: int = 0
-    waiting: str = ""
-    obstacle: str = ""
-    prepared: str = ""
-    prepared_at: float | None = None
-    checks: int = 0
-    checking_since: float | None = None
+    repeats: int = 0
+
+    @property
+    def ticket(self) -> Ticket | None:
+        """The place that the site holds."""
+        return None if isinstance(self.stage, Settled) else self.stage.ticket
+
+    @property
+    def target(self) -> str | None:
+        """The spec hash of the template that is on trial, or to which the site is going back."""
+        return None if isinstance(self.stage, Settled) else self.stage.spec_hash
+
+    @property
+    def obstacle(self) -> str:
+        """Why the download is blocked, or "" if it is not."""
+        return self.download.cause if isinstance(self.download, Blocked) else ""
 
 
 class Halt(Base, frozen=True, kw_only=True):
-    """The site whose failure has halted a rollout. `since` is the time of the halt."""
+    """The failure that has halted a rollout.
 
+    :param record: the name of the site's record.
+    :param site: the name of the site's job, whose kind is `kind`.
+    :param since: the time of the halt.
+    """
+
+    record: str
+    kind: str
     site: str
-    cause: str
+    failure: Failure
     since: float
     node: str = ""
 
@@ -148,7 +212,6 @@ class Rollout(Base, frozen=True, kw_only=True):
     :param resumed: the attempt that a user has last resumed. The Model's annotation may still name that attempt.
     :param since: when the attempt began.
     :param is_proven: a site has passed its trial with `version`, so the first wave is over.
-    :param was_complete: the rollout has been complete at some time.
     :param tickets: the tickets that have not been returned, by the name of the site's record.
     :param skipped: the names of the sites that keep their model until the next version or request.
     """
@@ -159,18 +222,26 @@ class Rollout(Base, frozen=True, kw_only=True):
     resumed: str = ""
     previous: Version | None = None
     is_proven: bool = False
-    was_complete: bool = False
     halt: Halt | None = None
     tickets: Mapping[str, Ticket] = {}
     skipped: tuple[str, ...] = ()
 
+    @property
+    def is_version_suspect(self) -> bool:
+        """Whether the rollout is halted by a failure that `version` may have caused."""
+        return self.halt is not None and self.halt.failure.suspect != "service"
+
+    def has_revoked(self, site: Site, ticket: Ticket) -> bool:
+        """Return whether a user has skipped a site since the site got this ticket."""
+        return site.name in self.skipped and ticket.attempt != self.attempt
+
 
 def record_name(owner: Object, part: str) -> str:
-    """Return the name of a record. The name includes the owner's UID, so an earlier owner's record is never in the way.
+    """Return the name of a record. The name does not depend on the owner's UID, so a restored owner finds its records.
 
     :param part: the worker's type and index, or "rollout".
     """
-    return f"{owner.name[:150].rstrip('.-')}-{part}-{spec_hash(owner.uid)[:8]}"
+    return f"{owner.name[:150].rstrip('.-')}-{part}-{spec_hash([owner.kind, owner.name])[:8]}"
 
 
 def rollout_name(model: Object) -> str:
@@ -179,9 +250,13 @@ def rollout_name(model: Object) -> str:
 
 
 def read_site(stored: Object | None) -> Site | None:
-    """Return the Site in a ControllerRevision, or None if there is none, or if its job has abandoned the record."""
-    is_abandoned = stored is not None and (stored.controller is None or stored.deletion_timestamp is not None)
-    return None if is_abandoned else _decode(stored, STATE, Site)
+    """Return the Site in a ControllerRevision, or None if there is none."""
+    return _decode(stored, STATE, Site)
+
+
+def is_abandoned(stored: Object) -> bool:
+    """Return whether no controller maintains a record, because the record is being deleted or has no owner."""
+    return stored.controller is None or stored.deletion_timestamp is not None
 
 
 def read_rollout(stored: Object | None) -> Rollout | None:

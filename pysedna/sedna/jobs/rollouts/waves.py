@@ -1,7 +1,8 @@
 """Decides which sites may replace their workers now, and when a rollout halts. Does no I/O.
 
 A site reports when its node has everything for the new worker. The rollout then gives the site a ticket, if a place in
-the wave is free. The first wave has one place, and later waves have as many places as the Model's limit allows.
+the wave is free. The first wave of a new version has one place, and other waves have as many places as the Model's
+limit allows. As in a DaemonSet, an updated site that is not ready takes a place too.
 
 The limit holds however old the sites' records are, because a ticket is never taken back on a guess. A place becomes
 free only when the site's record shows that the site has declined that very ticket or is done with it, when the site no
@@ -21,12 +22,12 @@ from pysedna.sedna.api.common import GROUP
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.problems import INVALID_ANNOTATION, Problem
 from pysedna.sedna.jobs.children.references import Version
-from pysedna.sedna.jobs.rollouts.records import Halt, Rollout, Site, Ticket
+from pysedna.sedna.jobs.rollouts.records import Failure, Fetched, Halt, Rollout, Settled, Site, Ticket
 
 MAX_UNAVAILABLE = f"{GROUP}/max-unavailable"
 RESUME = f"{GROUP}/resume"
 DEFAULT_LIMIT = "25%"
-MAX_TICKETS = 1000  # of both sorts together, so that the record fits into an annotation
+MAX_TICKETS = 1000  # so that the record fits into an annotation
 
 Sites = Mapping[str, Site]
 """The sites of one Model, by the names of their records."""
@@ -53,8 +54,8 @@ def decide(
 
     :param rollout: the stored state, or None if there is none yet.
     :param version: the version in the Model's spec.
-    :param sites: the records of the Model's sites. A record may be stale, but a site that has a ticket may be missing
-        only if the site no longer exists.
+    :param sites: the records of the Model's sites. A record may be stale, but a site that has a ticket or has
+        caused the halt may be missing only if the site no longer exists.
     :param limit: how many sites may be replaced at a time after the first wave. With 0, no ticket is issued.
     :param now: the Unix time.
     """
@@ -65,43 +66,51 @@ def decide(
     elif resume is not None and resume.attempt == rollout.attempt:
         rollout = replace(rollout, attempt=_next_attempt(rollout, now), resumed=resume.attempt, since=now)
         rollout = replace(rollout, halt=None, skipped=tuple(sorted(set(resume.skip))))
-    rollout = replace(rollout, previous=rollout.previous or _most_served(sites, version))
-    rollout = _take_back_tickets(_notice_failures(rollout, sites, now), sites)
-    if any(is_updated(site, rollout) and site.state == "Serving" and site.trial is None for site in sites.values()):
-        rollout = replace(rollout, is_proven=True)
-    # A site that has relapsed either recovers or halts the rollout soon, and no other site is stopped meanwhile.
-    if rollout.halt is not None or any(_has_relapsed(site, rollout) for site in sites.values()):
-        return rollout
-    rollout = _issue_tickets(rollout, sites, limit) if limit else rollout
-    return replace(rollout, was_complete=rollout.was_complete or is_complete(rollout, sites))
+    passed = (site for site in sites.values() if site.state == "Serving" and isinstance(site.stage, Settled))
+    rollout = replace(
+        rollout,
+        previous=rollout.previous or _most_served(sites, version),
+        is_proven=rollout.is_proven or any(is_updated(site, rollout) for site in passed),
+        halt=_halt(rollout, sites, now),
+        tickets=_tickets_out(rollout, sites),
+    )
+    return rollout if rollout.halt is not None else _issue_tickets(rollout, sites, limit)
 
 
 def is_updated(site: Site, rollout: Rollout) -> bool:
-    """Return whether a site serves the rollout's version, or did so when the site was last heard of."""
-    has_worked = site.good is not None and site.good.version == site.version == rollout.version
-    return has_worked and site.state not in ("Starting", "Failing")
+    """Return whether a site has the rollout's version, and that version has worked there."""
+    return site.good is not None and site.good.version == site.version == rollout.version
+
+
+def is_prepared(site: Site, rollout: Rollout) -> bool:
+    """Return whether a site serves, and lacks only a ticket for its replacement."""
+    has_fetched = isinstance(site.download, Fetched) and site.download.version == rollout.version.id
+    return has_fetched and site.state == "Serving"
 
 
 def is_waiting(site: Site, rollout: Rollout) -> bool:
-    """Return whether a site serves an older version, and the rollout has yet to replace it.
+    """Return whether a site serves, and the rollout has yet to replace it."""
+    is_outdated = site.state == "Serving" and site.version != rollout.version and site.name not in rollout.skipped
+    return is_outdated or is_prepared(site, rollout)
 
-    A site whose own template has failed gets one try, because that template may need the new version.
-    """
-    is_left_out = site.name in rollout.skipped or (bool(site.bad_template) and _has_tried(site, rollout))
-    return site.state == "Serving" and site.version != rollout.version and not is_left_out
+
+def is_unready(site: Site, rollout: Rollout) -> bool:
+    """Return whether a site takes a place because it served before its update, and is now online but not ready."""
+    had_place = isinstance(site.stage, Settled) and site.stage.had_place and site.version == rollout.version
+    return had_place and site.state in ("Starting", "Failing") and site.name not in rollout.skipped
 
 
 def is_complete(rollout: Rollout, sites: Sites) -> bool:
     """Return whether the version serves, and has reached all sites but the offline, paused, broken and skipped ones."""
 
-    def is_pending(name: str, site: Site) -> bool:
-        has_place = name in rollout.tickets and not rollout.tickets[name].is_free
-        is_new = site.good is None and site.ticket is None and site.trial is not None and site.state == "Starting"
-        is_starting = is_new and site.version == rollout.version
-        return has_place or is_starting or is_waiting(site, rollout) or _has_relapsed(site, rollout)
+    def is_pending(site: Site) -> bool:
+        # A site that was down gets the version without a ticket. The rollout waits for it only if it has come up.
+        is_on_trial = site.target is not None and site.version == rollout.version and not is_updated(site, rollout)
+        is_first_start = site.state == "Starting" and rollout.previous is None
+        return (is_on_trial and (site.state == "Serving" or is_first_start)) or is_waiting(site, rollout)
 
-    serves = any(is_updated(site, rollout) for site in sites.values())
-    return rollout.halt is None and serves and not any(is_pending(name, site) for name, site in sites.items())
+    serves = any(is_updated(site, rollout) and site.state not in ("Starting", "Failing") for site in sites.values())
+    return rollout.halt is None and not rollout.tickets and serves and not any(map(is_pending, sites.values()))
 
 
 def read_limit(annotations: Mapping[str, str], sites: int) -> int | Problem:
@@ -139,12 +148,12 @@ def read_resume(annotations: Mapping[str, str], rollout: Rollout | None, sites: 
 def _first(version: Version, sites: Sites, now: float) -> Rollout:
     """Return the rollout of a Model that has no record.
 
-    The Model may have been deleted and created again in the middle of a rollout. So the tickets that are in use or have
-    failed are taken from the sites.
+    The Model may have been deleted and created again in the middle of a rollout. If a site has failed with the same
+    version, the attempt of that failure goes on, so that a halt stays a halt.
     """
-    failed = {name: site.failure.ticket for name, site in sites.items() if site.failure and site.failure.ticket}
-    in_use = {name: site.ticket for name, site in sites.items() if site.ticket and site.trial}
-    return Rollout(version=version, attempt=_next_attempt(None, now), since=now, tickets={**failed, **in_use})
+    failures = filter(None, (_failure_in_wave(site, version) for site in sites.values()))
+    attempt = next((each.attempt for each in failures if each.attempt), _next_attempt(None, now))
+    return Rollout(version=version, attempt=attempt, since=now)
 
 
 def _most_served(sites: Sites, other_than: Version) -> Version | None:
@@ -155,7 +164,7 @@ def _most_served(sites: Sites, other_than: Version) -> Version | None:
 
 def _start(earlier: Rollout, version: Version, now: float) -> Rollout:
     """Return the rollout of a new version. The sites that an earlier rollout is still replacing keep their places."""
-    previous = earlier.version if earlier.is_proven and earlier.halt is None else earlier.previous
+    previous = earlier.version if earlier.is_proven and not earlier.is_version_suspect else earlier.previous
     started = Rollout(version=version, attempt=_next_attempt(earlier, now), since=now, previous=previous)
     return replace(started, resumed=earlier.resumed, tickets=earlier.tickets)
 
@@ -164,71 +173,47 @@ def _next_attempt(rollout: Rollout | None, now: float) -> str:
     return spec_hash([rollout and rollout.attempt, now])[:8]
 
 
-def _notice_failures(rollout: Rollout, sites: Sites, now: float) -> Rollout:
-    """Return the rollout, halted if the new version has broken a site that was serving before.
-
-    A worker can pass its trial and fail a little later. Such a failure halts the rollout too, but only until the
-    rollout is complete. After that, a failure probably has another cause.
-    """
-    tickets, causes = dict(rollout.tickets), list[tuple[Site, str]]()
-    for name, site in sorted(sites.items()):
-        ticket, failure = tickets.get(name), site.failure
-        if ticket is not None and failure is not None and failure.ticket == ticket:
-            tickets[name] = replace(ticket, has_failed=True)
-            is_due_to_model = ticket.version == rollout.version.id and not ticket.is_free and not site.bad_template
-            causes += [(site, failure.cause)] if is_due_to_model else []
-        elif site.state == "Failing" and _has_relapsed(site, rollout):
-            causes.append((site, site.cause))
-    halts = (Halt(site=site.name, node=site.node, cause=cause, since=now) for site, cause in causes)
-    halt = rollout.halt or next((halt for halt in halts if halt.site not in rollout.skipped), None)
-    return replace(rollout, tickets=tickets, halt=halt)
-
-
-def _has_relapsed(site: Site, rollout: Rollout) -> bool:
-    """Return whether a site has passed its trial in a rollout that is still under way, but no longer serves."""
-    had_place = site.ticket is not None and site.ticket.version == rollout.version.id and not site.ticket.is_free
-    has_passed = had_place and site.version == rollout.version and site.trial is None
-    is_watched = not rollout.was_complete and site.name not in rollout.skipped
-    return has_passed and is_watched and site.state in ("Starting", "Failing")
-
-
-def _has_tried(site: Site, rollout: Rollout) -> bool:
+def _failure_in_wave(site: Site, version: Version) -> Failure | None:
+    """Return the site's failure, if the site held a place in a wave of this version."""
     ticket = site.failure.ticket if site.failure is not None else None
-    return ticket is not None and ticket.attempt == rollout.attempt
+    return site.failure if ticket is not None and ticket.version == version.id else None
 
 
-def _take_back_tickets(rollout: Rollout, sites: Sites) -> Rollout:
-    def is_out(ticket: Ticket, site: Site) -> bool:
-        is_in_use = site.trial is not None and site.ticket is not None and site.ticket.number == ticket.number
-        return site.name not in rollout.skipped and (site.answered < ticket.number or is_in_use)
+def _halt(rollout: Rollout, sites: Sites, now: float) -> Halt | None:
+    """Return the halt, which any failure in a wave of the current attempt causes."""
+    if rollout.halt is not None and not _is_corrected(rollout.halt.failure, sites.get(rollout.halt.record)):
+        return rollout.halt
+    for name, site in sorted(sites.items()):
+        failure = _failure_in_wave(site, rollout.version)
+        if failure is not None and failure.belongs_to(rollout) and site.name not in rollout.skipped:
+            return Halt(record=name, kind=site.kind, site=site.name, node=site.node, failure=failure, since=now)
+    return None
 
-    out = {name: ticket for name, ticket in rollout.tickets.items() if name in sites and is_out(ticket, sites[name])}
-    return replace(rollout, tickets=out)
+
+def _is_corrected(failure: Failure, site: Site | None) -> bool:
+    """Return whether the edit of a service that may have caused a failure is gone. `site` is None after a deletion."""
+    if site is None or failure.ticket is None or failure.suspect == "Model":
+        return failure.suspect == "service"
+    is_stale = site.answered < failure.ticket.number or site.target == failure.spec_hash
+    return not is_stale and (site.failure is None or site.failure.spec_hash != failure.spec_hash)
+
+
+def _tickets_out(rollout: Rollout, sites: Sites) -> dict[str, Ticket]:
+    """Return the tickets that sites use, or have yet to answer. A site may have its ticket from a lost record."""
+    in_use = {name: site.ticket for name, site in sites.items() if site.ticket is not None}
+    issued = {name: ticket for name, ticket in rollout.tickets.items() if name in sites}
+    out = in_use | {name: ticket for name, ticket in issued.items() if sites[name].answered < ticket.number}
+    return {name: ticket for name, ticket in out.items() if not rollout.has_revoked(sites[name], ticket)}
 
 
 def _issue_tickets(rollout: Rollout, sites: Sites, limit: int) -> Rollout:
     """Return the rollout with tickets for the sites whose turn it is. After a halt, the site that failed goes first."""
     tickets, version = dict(rollout.tickets), rollout.version.id
-
-    def issue(names: list[str], *, is_free: bool) -> None:
-        for name in names[: max(0, MAX_TICKETS - len(tickets))]:
-            number = sites[name].answered + 1
-            tickets[name] = Ticket(number=number, version=version, attempt=rollout.attempt, is_free=is_free)
-
-    def places(*, of_this_version: bool) -> int:
-        return sum(not each.is_free and (each.version == version or not of_this_version) for each in tickets.values())
-
-    prepared = [
-        name
-        for name in sorted(sites, key=lambda name: (bool(sites[name].bad_template), sites[name].failure is None, name))
-        if sites[name].prepared == version and name not in tickets and sites[name].name not in rollout.skipped
-    ]
-    room = limit - places(of_this_version=False)
-    room = room if rollout.is_proven else min(room, 1 - places(of_this_version=True))
-    issue([name for name in prepared if is_waiting(sites[name], rollout)][: max(0, room)], is_free=False)
-    # A site that does not serve has nothing to lose, and the new version may be its repair. But such a site may only be
-    # rebooting, so it lets the first wave finish.
-    if rollout.is_proven or not places(of_this_version=True):
-        broken = [name for name in prepared if sites[name].state in ("Starting", "Failing")]
-        issue([name for name in broken if not _has_tried(sites[name], rollout)], is_free=True)
+    unready = {name for name, site in sites.items() if is_unready(site, rollout)}
+    room = min(limit, MAX_TICKETS) - len(unready | tickets.keys())
+    if not rollout.is_proven:
+        room = min(room, 1 - sum(ticket.version == version for ticket in tickets.values()))
+    prepared = (name for name, site in sites.items() if name not in tickets and is_prepared(site, rollout))
+    for name in sorted(prepared, key=lambda name: (sites[name].failure is None, name))[: max(0, room)]:
+        tickets[name] = Ticket(number=sites[name].answered + 1, version=version, attempt=rollout.attempt)
     return replace(rollout, tickets=tickets)

@@ -28,12 +28,12 @@ function makeProgress() {
   attribute(bar, "aria-hidden", true); // the sentence below the bar has the same numbers
   return element("div", "progress", bar, element("p"));
 }
-function fillProgress(node, { sites, updated, replacing, waiting, leftOut }) {
+function fillProgress(node, { sites, updated, serving, replacing, waiting, leftOut }) {
   const [bar, sentence] = node.children, reasons = Object.entries(leftOut);
   [updated, replacing.length, waiting, sites - updated - replacing.length - waiting].forEach((number, i) => {
     bar.children[i].hidden = !number;
     bar.children[i].style.flexGrow = number;
   });
   const parts = [`${updated} of ${count(sites, "site")} updated`, replacing.length && `${replacing.length} being replaced`, waiting && `${waiting} waiting`];
-  text(sentence, [...parts, ...reasons.map(([reason, names]) => `${names.length} ${reason} (${someNames(names)})`)].filter(Boolean).join(", "));
+  text(sentence, [...parts, ...reasons.map(([reason, names]) => `${names.length} ${reason} (${someNames(names)})`)].filter(Boolean).join(", ") + `; ${serving} serving`);
 }
