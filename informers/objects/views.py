@@ -109,7 +109,7 @@ class MappingView(_View, dict[str, V]):
     def __ror__(self, other: Mapping[str, Any]) -> Json:  # type: ignore[override]
         return {**thaw(other), **thaw(self)} if isinstance(other, Mapping) else NotImplemented
 
-    def __ior__(self, other: Any) -> Json:  # type: ignore[override]
+    def __ior__(self, other: Any) -> Json:  # type: ignore[override, misc]
         return self | dict(other)  # as with a frozenset, the variable gets a new value
 
     def to_dict(self) -> Json:
@@ -128,7 +128,7 @@ class ListView(_View, list[Any]):
     def __add__(self, other: Sequence[Any]) -> list[Any]:
         return [*thaw(self), *thaw(other)] if isinstance(other, list | tuple) else NotImplemented
 
-    def __iadd__(self, other: Any) -> list[Any]:  # type: ignore[override]
+    def __iadd__(self, other: Any) -> list[Any]:  # type: ignore[override, misc]
         return self + list(other)  # as with a tuple, the variable gets a new value
 
     # There is no `__radd__`. For ``items += view``, Python would call that method instead of extending `items`.

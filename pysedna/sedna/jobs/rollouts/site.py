@@ -27,7 +27,7 @@ The caller stores the site's record before it changes the worker. So after a cra
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
@@ -257,11 +257,8 @@ def _notice_template(site: Site, facts: Facts) -> Site:
     """
     if not isinstance(site.stage, Settled) or (live := facts.live) is None:
         return site
-    previous = facts.rollout and facts.rollout.previous
-    known = filter(None, (facts.latest.version, site.version, site.good and site.good.version, previous))
-    version = next(
-        (each for each in known if models_hash(facts.with_version(each).spec_hash) == models_hash(live)), None
-    )
+    known = _known_revisions(site, facts)
+    version = next((each.version for each in known if models_hash(each.spec_hash) == models_hash(live)), None)
     if facts.latest.version is None and site.good is not None and site.good.spec_hash == live:
         version = site.good.version  # while the Model is missing, no spec hash can be computed for a version
     judged = site.good if site.good is not None and facts.can_save else site.failure
@@ -356,9 +353,16 @@ def _still_matters(failure: Failure, site: Site, facts: Facts) -> bool:
         return True  # the Model may be created again with the version that has failed
     if failure.suspect == "Model" and models_hash(failure.spec_hash) == models_hash(facts.latest.spec_hash):
         return True
-    versions = filter(None, (site.version, facts.rollout and facts.rollout.previous))
-    hashes = {facts.latest.spec_hash, *(facts.with_version(each).spec_hash for each in versions)}
+    hashes = {each.spec_hash for each in _known_revisions(site, facts)}
     return failure.spec_hash in hashes or (failure.spec_hash == facts.live and site.target is None)
+
+
+def _known_revisions(site: Site, facts: Facts) -> Iterator[Revision]:
+    """Yield the templates for the job's spec and each version of the Model that the site knows, the latest first."""
+    yield facts.latest
+    for version in (site.version, site.good and site.good.version, facts.rollout and facts.rollout.previous):
+        if isinstance(version, Version):
+            yield facts.with_version(version)
 
 
 # Who may be replaced, and by what
