@@ -121,6 +121,13 @@ class Repeating(Base, frozen=True, kw_only=True, tag=True):
     since: float
 
 
+class Outage(Base, frozen=True, kw_only=True):
+    """A time in which a site is online but does not serve. `is_lasting` says that a restart would be over by now."""
+
+    since: float
+    is_lasting: bool = False
+
+
 class Failure(Base, frozen=True, kw_only=True):
     """A template that has failed its trial.
 
@@ -162,6 +169,7 @@ class Site(Base, frozen=True, kw_only=True):
     node: str = ""
     model: str = ""
     state: State = "Starting"
+    outage: Outage | None = None
     stage: Settled | OnTrial | GoingBack = Settled()
     download: Blocked | Fetched | Repeating | None = None
     version: Version | None = None

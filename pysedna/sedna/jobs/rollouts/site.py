@@ -43,6 +43,7 @@ from pysedna.sedna.jobs.rollouts.records import (
     Fetched,
     GoingBack,
     OnTrial,
+    Outage,
     Pods,
     Repeating,
     Revision,
@@ -57,6 +58,7 @@ from pysedna.sedna.jobs.rollouts.records import (
 DEADLINE = f"{GROUP}/progress-deadline-seconds"
 MIN_READY = f"{GROUP}/min-ready-seconds"
 RECOVERY_SECONDS = 10.0  # how long a new worker may report errors, for example because the camera is not free yet
+RESTART_SECONDS = 30.0  # how long a worker that has served may report errors before it counts as down
 FRESH_SECONDS = 2.0  # how long a download pod's success shows that the URL works
 
 Startup = Literal["ready", "under way", "error", "behind old pods"]
@@ -128,7 +130,7 @@ class Facts:
 
 def judge(site: Site, facts: Facts, now: float) -> Site:
     """Return the site with the worker's state, and in its next stage if a verdict is due."""
-    site = _notice_template(replace(site, state=facts.health.state), facts)
+    site = _notice_template(replace(site, state=facts.health.state, outage=_outage(site, facts, now)), facts)
     match site.stage:
         case OnTrial() as trial:
             site = _judge_trial(site, trial, facts, now)
@@ -211,12 +213,14 @@ def answer(site: Site, ticket: Ticket | None) -> Site:
 def pause(site: Site, ticket: Ticket | None) -> Site:
     """Return the record of a site whose job is paused or invalid, so that the manager cannot change the worker."""
     stage = site.stage if isinstance(site.stage, Settled) else _without_times(site.stage)
-    return replace(answer(site, ticket), state="Paused", stage=stage)
+    return replace(answer(site, ticket), state="Paused", outage=None, stage=stage)
 
 
 def seconds_left(site: Site, facts: Facts, now: float) -> float | None:
     """Return the seconds until `judge` or `proceed` may decide otherwise even though nothing has changed."""
     ends = [site.download.since + facts.timing.deadline] if isinstance(site.download, Repeating) else []
+    if site.outage is not None and site.good is not None:
+        ends.append(site.outage.since + _restart_seconds(facts))
     match site.stage:
         case OnTrial(ready=float(ready)):
             ends.append(ready + facts.timing.min_ready)
@@ -368,16 +372,30 @@ def _known_revisions(site: Site, facts: Facts) -> Iterator[Revision]:
 # Who may be replaced, and by what
 
 
+def _outage(site: Site, facts: Facts, now: float) -> Outage | None:
+    if facts.health.state not in ("Starting", "Failing"):
+        return None
+    since, was_lasting = (now, False) if site.outage is None else (min(site.outage.since, now), site.outage.is_lasting)
+    return Outage(since=since, is_lasting=was_lasting or now >= since + _restart_seconds(facts))
+
+
+def _restart_seconds(facts: Facts) -> float:
+    return RESTART_SECONDS if facts.health.state == "Failing" else facts.timing.deadline
+
+
 def _is_down(site: Site, facts: Facts) -> bool:
     """Return whether a replacement costs the site nothing.
 
-    After a restore from a backup, all workers start at once, and that must not let them pass a halt. So a starting
-    worker is not down if its replacement has been waiting behind a halt, or if its record was lost.
+    All workers may restart at once, for example after a restore from a backup. That must not let an edit pass a wave, a
+    halt or a pause. So if the edit may have been waiting already, the site is down only if its outage lasts.
     """
-    if site.state != "Starting":
-        return site.state == "Failing" or facts.health.is_vacant
-    is_unknown = site.version is None and bool(models_hash(site.target or ""))
-    return not is_unknown and not (facts.is_halted and _has_fetched(site, facts.latest, facts))
+    if site.outage is None:
+        return facts.health.is_vacant
+    if site.good is None:  # the worker has never served, unless its version is unknown because its record was lost
+        may_be_waiting = site.version is None and bool(models_hash(site.target or ""))
+    else:
+        may_be_waiting = facts.is_halted or facts.is_model_paused or _has_fetched(site, facts.latest, facts)
+    return site.outage.is_lasting or not may_be_waiting
 
 
 def _allowed_revision(site: Site, facts: Facts) -> Revision | None:

@@ -298,3 +298,13 @@ def test_a_site_remembers_its_version_while_the_model_is_missing(fleet: Fleet) -
     fleet.add_site(3)
     fleet.pass_time(5)
     assert models(fleet) == ["v1"] * 4
+
+
+def test_a_restart_does_not_let_a_waiting_site_pass_the_wave_but_a_lasting_outage_does(fleet: Fleet) -> None:
+    fleet.ship("hang")
+    fleet.pass_time(5)
+    crash(fleet, 1)
+    set_ready(fleet, 2, pod=False, containers=False)
+    for expected in (["edge-0"], ["edge-0", "edge-1"]):
+        fleet.pass_time(25)
+        assert sorted(node for node, pod in fleet.workers().items() if "store/hang" in str(pod)) == expected
