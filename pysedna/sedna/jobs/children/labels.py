@@ -31,6 +31,7 @@ INPUTS = f"{GROUP}/inputs"
 HELD_REPLICAS = f"{GROUP}/held-replicas"
 LOST_PODS = f"{GROUP}/lost-pods"
 APP = "app.sedna.io"
+_OWNER = "pysedna.io/owner"  # the key of the job for which `apply_children` has written a child
 _NAME_SUFFIX = f".{GROUP}/name"
 HASH_LENGTH = 16  # hex digits, few enough to fit in a label value
 # Up to version 0.6, Sedna's Global Manager used other names for two kinds, both in labels and in owner references.
@@ -81,7 +82,11 @@ def selector(job: Job[Any], worker_type: str, index: int | None = None) -> dict[
 
 
 def earlier_uids(job: Job[Any], children: Iterable[Object]) -> dict[Slot, str]:
-    """Return the value of `Job.earlier_uids`. If two children belong to the same worker, the last child counts."""
+    """Return the value of `Job.earlier_uids`. If two children belong to the same worker, the last child counts.
+
+    An orphan from another namespace is left out, because it has the addresses and the cache of that namespace.
+    """
+    children = (each for each in children if each.controller or each.annotations.get(_OWNER) == str(job.object.key))
     uids = {slot_of(child.labels, job.kind): job_of(child.labels, job.kind)[1] or job.uid for child in children}
     return {} if set(uids.values()) == {job.uid} else uids
 

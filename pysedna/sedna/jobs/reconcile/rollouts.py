@@ -161,6 +161,8 @@ class _SiteView:
         self._deployed, unsaved = self._if_allowed(deployed, f"the template of Deployment {given.name}")
         self._rollout = observed.rollouts.get(worker.model)
         site = read_site(self._stored) or self._new_site()
+        if site.namespace != job.namespace:
+            self._saved, dropped, site = None, None, msgspec.structs.replace(site, namespace=job.namespace)
         if is_renumbered:
             self._live, self._saved, site = None, None, msgspec.structs.replace(site, stage=Settled(), failure=None)
         good = site.good if self._saved is not None else None

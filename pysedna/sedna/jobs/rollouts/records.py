@@ -153,6 +153,7 @@ class Site(Base, frozen=True, kw_only=True):
 
     :param kind: the kind of the worker's job.
     :param name: the name of the worker's job. People know the site by this name.
+    :param namespace: the namespace for which the saved template was made. A backup may be restored elsewhere.
     :param model: the name of the Model that the job's spec gives to the worker, if any.
     :param stage: see the table in the module `site`.
     :param download: the result of the download pod for a replacement that needs a ticket, if there is a result.
@@ -166,6 +167,7 @@ class Site(Base, frozen=True, kw_only=True):
     kind: str
     name: str
     worker: str
+    namespace: str = ""
     node: str = ""
     model: str = ""
     state: State = "Starting"

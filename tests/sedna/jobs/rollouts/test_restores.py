@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any
 
 import pytest
@@ -52,3 +53,13 @@ def test_a_restored_halt_stays_a_halt(edit: str, children: list[world.Kind]) -> 
             fleet.manager.run_due(within=1)
     fleet.until(lambda: "crash" in str(fleet.workers()), 100, must_happen=False)
     assert (models(fleet), fleet.rollout()) == (["v1"] * 2, "0/2 Halted")
+
+
+def test_a_service_does_not_take_workers_that_were_made_for_another_namespace() -> None:
+    lost, fleet = Fleet(1), Fleet(0)
+    for kind in (REVISION, world.DEPLOYMENT, world.JI):
+        of_site = [obj for obj in lost.cluster.all(kind) if obj["metadata"]["name"].startswith("site")]
+        restore(fleet, json.loads(json.dumps(of_site).replace("ns/site", "production/site")))
+    fleet.pass_time(20)
+    assert fleet.site(0)["active"] == 0
+    assert not any(each["metadata"].get("ownerReferences") for each in fleet.cluster.all(world.DEPLOYMENT))
