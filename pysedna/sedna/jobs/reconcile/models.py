@@ -116,7 +116,7 @@ def _problem_of(progress: Progress) -> Problem | None:
     if progress.waits_for_unready or len(progress.unready) > progress.serving:
         return Problem(SITES_UNAVAILABLE, progress.unready_message)
     if progress.waiting and progress.unprepared == progress.waiting and not (progress.updated or progress.replacing):
-        return Problem(DOWNLOAD_FAILED, f"no site can get the current version: {progress.unprepared[0].obstacle}")
+        return Problem(DOWNLOAD_FAILED, f"no site can be updated: {progress.unprepared[0].obstacle}")
     return None
 
 

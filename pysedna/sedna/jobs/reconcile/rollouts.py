@@ -54,6 +54,7 @@ from pysedna.sedna.jobs.rollouts.records import (
     record_name,
 )
 
+_WHILE_INVALID = rules.Timing(min_ready=9_999_999)  # a typo in an annotation must not shorten a running trial
 _CAUSE_LIMIT = 500  # characters
 _LOOK_SECONDS = 1.0  # a new trial may change nothing that would cause an event, so the site is looked at again
 
@@ -175,7 +176,7 @@ class _SiteView:
         self._is_model_paused = bool(of_model) and is_paused({"metadata": {"annotations": of_model}})
         timing = rules.read_timing(job.annotations, of_model)
         self._mistake = timing if isinstance(timing, Problem) else None
-        self._timing = rules.Timing() if isinstance(timing, Problem) else timing
+        self._timing = _WHILE_INVALID if isinstance(timing, Problem) else timing
 
     def _new_site(self) -> Site:
         """Return the first record. If an earlier job of the same name has caused a halt, this record comes after it."""

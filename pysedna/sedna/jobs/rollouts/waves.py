@@ -90,8 +90,8 @@ def is_prepared(site: Site, rollout: Rollout) -> bool:
 
 def is_waiting(site: Site, rollout: Rollout) -> bool:
     """Return whether a site serves, and the rollout has yet to replace it."""
-    is_outdated = site.state == "Serving" and site.version != rollout.version and site.name not in rollout.skipped
-    return is_outdated or is_prepared(site, rollout)
+    is_outdated = (site.version != rollout.version or bool(site.obstacle)) and site.name not in rollout.skipped
+    return (is_outdated and site.state == "Serving") or is_prepared(site, rollout)
 
 
 def is_unready(site: Site, rollout: Rollout) -> bool:
@@ -193,7 +193,7 @@ def _halt(rollout: Rollout, sites: Sites, now: float) -> Halt | None:
 def _is_corrected(failure: Failure, site: Site | None) -> bool:
     """Return whether the edit of a service that may have caused a failure is gone. `site` is None after a deletion."""
     if site is None or failure.ticket is None or failure.suspect == "Model":
-        return failure.suspect == "service"
+        return failure.suspect != "Model"
     is_stale = site.answered < failure.ticket.number or site.target == failure.spec_hash
     return not is_stale and (site.failure is None or site.failure.spec_hash != failure.spec_hash)
 

@@ -38,6 +38,7 @@ def test_a_missing_image_stops_nothing(fleet: Fleet) -> None:
     fleet.edit_site(0, image="worker:missing")
     fleet.pass_time(700)
     assert (uid(fleet), fleet.site(0)["reason"]) == (before, "ImagePullBackOff")
+    assert fleet.rollout() == "0/1 Running"
 
 
 def test_another_template_stops_nothing_if_the_url_of_the_same_model_has_expired(fleet: Fleet) -> None:
