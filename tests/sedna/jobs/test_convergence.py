@@ -135,6 +135,11 @@ class Scenario:
         )
 
 
+def samples(*replays: str) -> Sequence[str]:
+    """Return the replays to run. With all faults the replay is ignored, so one run is enough."""
+    return replays[:1] if ALL_FAULTS else replays
+
+
 def create_references(client: FakeClient) -> None:
     for manifest in REFERENCES:
         client.resource(API_VERSION, manifest["kind"]).create(manifest)
@@ -230,7 +235,8 @@ def test_a_job_that_has_not_finished_follows_its_edits(kind: str) -> None:
 
 
 @pytest.mark.parametrize("kind", kinds_with(RunsToCompletion))
-def test_a_job_converges(kind: str) -> None:
+@pytest.mark.parametrize("sample", samples("crash:1:2 down:2 lost-response:4:1 conflict:5:1", "restore:3"))
+def test_a_job_converges(kind: str, sample: str) -> None:
     job = Scenario(kind)
     job.check(
         job.create,
@@ -242,7 +248,7 @@ def test_a_job_converges(kind: str) -> None:
         objects=REFERENCES,
         invariant=old_and_new_workers_never_meet,
         skip=["delete-child:5:*"],  # a finished job does not need its Service
-        sample="crash:1:2 down:2 restore:3 lost-response:4:1 conflict:5:1",
+        sample=sample,
     )
 
 
@@ -261,7 +267,8 @@ def test_a_job_with_a_failed_worker_converges(kind: str, pod: str) -> None:
 
 
 @pytest.mark.parametrize("kind", kinds_with(KeepsRunning))
-def test_a_service_converges(kind: str) -> None:
+@pytest.mark.parametrize("sample", samples("rejected:1:1 down:2 rejected:2:1 crash:3:1", "restore:1"))
+def test_a_service_converges(kind: str, sample: str) -> None:
     service = Scenario(kind)
     service.check(
         service.create,
@@ -270,7 +277,7 @@ def test_a_service_converges(kind: str) -> None:
         service.delete,
         objects=REFERENCES[:2],
         others=[finish_downloads],
-        sample="rejected:1:1 restore:1 down:2 rejected:2:1 crash:3:1",
+        sample=sample,
     )
 
 
