@@ -33,12 +33,19 @@ def evicted_pods_to_delete(snapshot: JobSnapshot) -> list[Object]:
     """Return the evicted pods of Deployments, except for each worker's newest, which shows why the worker was evicted.
 
     A ReplicaSet replaces an evicted pod but never deletes it, so repeated evictions would pile up pods.
+
+    The newest pod goes too if the Deployment has another template by now. With the strategy Recreate, the Deployment
+    controller notices the end of the old pods only when no pod is left at all, so an evicted pod would stall it.
     """
-    observed, result = snapshot.observed, []
+    observed, kind, result = snapshot.observed, snapshot.job.kind, list[Object]()
     for workload in snapshot.to_run:
         if workload.kind == DEPLOYMENT:
             pods = [pod for pod in observed.pods_of(workload, snapshot.job) if pod_state(pod) is PodState.EVICTED]
-            result += sorted(pods, key=lambda pod: (str(pod.creation_timestamp), pod.name))[:-1]
+            pods.sort(key=lambda pod: (str(pod.creation_timestamp), pod.name))
+            live = observed.of(DEPLOYMENT).get(workload.name)
+            if pods and (live is None or labels.spec_hash_of(pods[-1], kind) == labels.spec_hash_of(live, kind)):
+                pods.pop()
+            result += pods
     return result
 
 
