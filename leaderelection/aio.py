@@ -167,7 +167,8 @@ async def _run_on_thread(function: Callable[[threading.Event], None], name: str,
         else:
             result.set_result(None)
 
-    # The thread of an executor is no daemon. It would keep a crashed program alive, and the program would keep leading.
+    # Use a daemon thread. At exit, Python waits for the threads of `asyncio.to_thread`, so a program that has crashed
+    # would stay alive and keep renewing its lease.
     threading.Thread(target=run, name=name, daemon=True).start()
     ended, cancellation = asyncio.wrap_future(result), None
     while not ended.done():

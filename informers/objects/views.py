@@ -131,7 +131,8 @@ class ListView(_View, list[Any]):
     def __iadd__(self, other: Any) -> list[Any]:  # type: ignore[override, misc]
         return self + list(other)  # as with a tuple, the variable gets a new value
 
-    # There is no `__radd__`. For ``items += view``, Python would call that method instead of extending `items`.
+    # Do not define `__radd__`. If `items` is a plain list, ``items += view`` must extend that list, but Python would
+    # call `__radd__` and create a new list.
 
     def to_list(self) -> list[Any]:
         """Return a plain deep copy that can be changed."""

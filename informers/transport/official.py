@@ -176,7 +176,7 @@ def _proxy(api_client: Any, url: str) -> Proxy | None:
     """Return the proxy through which `api_client` reaches the server at `url`."""
     configuration = api_client.configuration
     if not (address := configuration.proxy):
-        # The async clients leave it to aiohttp to read the proxy variables.
+        # An async client without a configured proxy may still use one, because aiohttp reads HTTPS_PROXY itself.
         trusts = _session_arguments(configuration).get("trust_env", getattr(configuration, "trust_env", True))
         return environment_proxy(url) if trusts and inspect.iscoroutinefunction(api_client.close) else None
     proxy = Proxy.parse(address if "://" in address else f"http://{address}", "proxy")

@@ -34,7 +34,7 @@ class Maps(Protocol):
         """Return the map that the syncer writes to. Do not block, and raise `BpfError` if no map is available."""
 
     def set_highest(self, priority: int) -> None:
-        """Pass on the node's highest priority, which processes without a priority count as."""
+        """Tell the BPF program the node's highest priority, which is the default for processes without a priority."""
 
     def close(self) -> None:
         """Close the map."""

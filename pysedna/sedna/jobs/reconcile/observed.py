@@ -206,7 +206,7 @@ class JobSnapshot:
 
     @property
     def to_run(self) -> list[Workload]:
-        """The workloads that should run now. A site may have to keep an old template, or go back to that template."""
+        """The workloads that should run now. During a rollout, their templates may be older than the job's spec."""
         return [self.replacements.chosen.get(workload.name, workload) for workload in self.workloads]
 
     def manifests(self, workloads: Sequence[Workload]) -> tuple[Children, dict[str, Problem]]:

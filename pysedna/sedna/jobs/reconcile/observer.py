@@ -42,7 +42,10 @@ S = TypeVar("S", bound=Base)
 
 
 class Observer(Generic[S]):
-    """Takes the snapshots of the jobs of one kind. `sites` is None if no worker of that kind serves requests."""
+    """Collects what a reconcile needs to know about a job in a `JobSnapshot`. Each kind of job has one observer.
+
+    :param sites: None if jobs of this kind have no serving workers, and therefore no rollouts.
+    """
 
     def __init__(
         self,

@@ -160,7 +160,8 @@ class Writer:
                     send()
             except InformersError as error:
                 errors.append(error.with_traceback(None))
-                # A message may contain a request ID. Keep the earlier error, so that retries leave the status alone.
+                # The job's status shows the error, whose text may differ on each retry (a request ID, for example).
+                # Keep showing the first error of this type, so that a retry does not cause a status update.
                 shown = last.write.error if last is not None and type(last.write.error) is type(error) else error
                 delay = FIRST_RETRY_SECONDS if last is None else min(2 * last.delay, LONGEST_RETRY_SECONDS)
                 failed = FailedWrite(verb, kind, key, shown, persistent=last is not None)

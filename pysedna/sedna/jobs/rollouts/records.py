@@ -31,7 +31,7 @@ State = Literal["Serving", "Starting", "Failing", "Offline", "Paused"]
 """Whether a site has a ready pod, waits for one, has a pod that reports an error, is silent, or must not be changed."""
 
 Suspect = Literal["Model", "service", "both"]
-"""What was edited between the template that last worked and a template that has failed."""
+"""The likely cause of a worker's failure: the object that was edited since the worker last ran well."""
 
 T = TypeVar("T")
 

@@ -83,7 +83,7 @@ def is_updated(site: Site, rollout: Rollout) -> bool:
 
 
 def is_prepared(site: Site, rollout: Rollout) -> bool:
-    """Return whether a site serves, and lacks only a ticket for its replacement."""
+    """Return whether a site can join a wave: its worker is serving, and the rollout's version is downloaded."""
     has_fetched = isinstance(site.download, Fetched) and site.download.version == rollout.version.id
     return has_fetched and site.state == "Serving"
 
