@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import threading
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from informers import Client, Object
+from informers import Client, NotFoundError, Object
 from pysedna.controller import owner_reference
 from pysedna.testing.cluster import LocalCluster
 from tests.support.cluster import Cluster
@@ -136,7 +137,7 @@ def widgets(cluster: Cluster, client: Client, request: pytest.FixtureRequest) ->
     cluster.install_crds([crd])
     yield "example.com/v1"
     definitions = client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
-    if definitions.list(field_selector="metadata.name=widgets.example.com").items:
+    with suppress(NotFoundError):  # the test may have deleted the definition
         definitions.delete("widgets.example.com")
     definitions.wait_until("widgets.example.com", lambda obj: obj is None, 60)
 
