@@ -35,13 +35,14 @@ def started(name: str, *words: str) -> Iterator[subprocess.Popen[str]]:
         text=True,
         env=ENVIRONMENT,
     )
-    timer = threading.Timer(60, process.kill)
+    timer = threading.Timer(3 * TIMEOUT, process.kill)
     timer.start()
     with process:
         try:
             yield process
             process.send_signal(signal.SIGINT)
-            assert process.wait(15) == 0
+            output, _ = process.communicate(timeout=TIMEOUT)
+            assert process.returncode == 0, output
         finally:
             process.kill()
             timer.cancel()
