@@ -27,6 +27,7 @@ from pysedna.testing import BinariesMissingError, ControlPlane, Settings, self_s
 from pysedna.testing.cluster import LocalCluster
 from pysedna.testing.cluster.controllers import setup_nodes
 from pysedna.testing.control_plane.binaries import cache_directory
+from pysedna.testing.control_plane.settings import START_TIMEOUT
 from tests.support.cluster import Cluster, kubernetes_version
 from tests.support.managers import RunningManager
 from tests.support.ports import reserve_port
@@ -41,8 +42,9 @@ IN_OWN_PROCESS = "PYSEDNA_TEST_IN_OWN_PROCESS"
 
 
 def pytest_configure() -> None:
-    """Prepare what the processes that tests start inherit: the kubectl of `make kube`, and Ctrl-C."""
+    """Prepare what the processes that tests start inherit: the kubectl of `make kube`, a timeout, and Ctrl-C."""
     os.environ["PATH"] = os.pathsep.join([str(cache_directory(Settings.from_environment())), *os.get_exec_path()])
+    os.environ.setdefault(START_TIMEOUT, "5m")  # beside other tests, kube-apiserver has needed more than a minute
     # A shell that runs the tests in the background makes them ignore it.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
