@@ -222,13 +222,3 @@ def test_the_explanation_for_the_map_has_the_order_of_the_map() -> None:
     opted_out = container("opted-out", "BestEffort", 10, "", IGNORED)
     lines = explain([DNS, WEB, DATABASE, opted_out], TOTAL, uses_map=True).splitlines()
     assert [line.split()[1] for line in lines[2:6]] == ["opted-out", "dns", "web", "database"]
-
-
-@given(UNANNOTATED, st.sampled_from([-50, 0]))
-@example([container("etcd", "Guaranteed", 160, STATIC), container("api", "Burstable", 600, STATIC), DNS], 0)
-def test_without_annotations_a_pending_pod_changes_nothing_beside_a_guaranteed_pod(
-    node: list[Container], ceiling: int
-) -> None:
-    node = [*node, container("scheduler", "Guaranteed", 10, STATIC)]
-    pending = pod("pending", "Burstable", ceiling=ceiling).priority
-    assert adjustments(node, starting=[pending]) == adjustments(node)

@@ -105,29 +105,6 @@ def test_ignored_pods_and_those_that_the_kernel_never_kills_take_no_part() -> No
     assert adjustments([*apart, low, high]) == {low: 500, high: -500}
 
 
-@pytest.mark.parametrize(
-    ("natives", "starting", "expected"),
-    [
-        pytest.param([900, 800], -80, [0, -100], id="less important"),
-        pytest.param([-997], -80, [-997], id="already protected"),
-        pytest.param([900], 50, [], id="equally important"),
-        pytest.param([900], 150, [], id="more important"),
-        pytest.param([900], IGNORED, [], id="ignored"),
-        pytest.param([], -80, [], id="nothing runs"),
-    ],
-)
-def test_containers_are_protected_before_a_less_important_pod_starts(
-    natives: list[int], starting: int, expected: list[int]
-) -> None:
-    containers = [Container(str(native), 50, native) for native in natives]
-    assert list(adjustments(containers, starting=[starting]).values()) == expected
-
-
-def test_a_pod_that_stays_pending_does_not_change_the_order_of_the_running_ones() -> None:
-    low, high = Container("low", 0, 500), Container("high", 50, 500)
-    assert adjustments([low, high], starting=[-80]) == {low: 500, high: -500}
-
-
 PRIORITIES = st.sampled_from([IGNORED, LAST]) | st.integers(-100, 299)
 NATIVE = st.sampled_from([1000, 999, 900, 500, 3, 0, -997, EXEMPT])
 

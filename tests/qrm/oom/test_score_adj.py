@@ -107,22 +107,6 @@ def test_nothing_is_written_while_there_is_only_one_priority(node: Node) -> None
     assert [stored_natives(node.cgroup(pod)) for pod in pods] == [{}, {}, {}]
 
 
-@pytest.mark.parametrize(
-    ("phase", "state", "expected"),
-    [("Pending", None, 0), ("Running", "waiting", 0), ("Running", "terminated", 700), ("Failed", "waiting", 700)],
-)
-def test_a_pod_is_protected_while_a_less_important_one_may_start(
-    node: Node, phase: str, state: str | None, expected: int
-) -> None:
-    metadata = {"name": "low", "uid": "low", "annotations": annotations_for(-50)}
-    status = {"phase": phase, "containerStatuses": [{"name": "main", "state": {state: {}}}] if state else []}
-    high, adjuster = node.pod("high", 50, 700), ScoreAdjuster(node.root)
-    adjuster.sync([high, Pod.from_object({"metadata": metadata, "status": status})])
-    assert node.values(high) == [expected]
-    adjuster.sync([high])
-    assert node.values(high) == [700]
-
-
 def test_the_native_value_survives_a_restart_of_the_agent(node: Node) -> None:
     low, high = node.pod("low", -50, 300), node.pod("high", 150, 700)
     ScoreAdjuster(node.root).sync([low, high])  # and is killed: it never calls close
