@@ -27,7 +27,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from qrm.oom.automatic import effective_priority
-from qrm.qos import IGNORED, LAST, AutomaticPriority
+from qrm.qos import IGNORED, LAST
 
 EXEMPT = -1000
 """The `oom_score_adj` of processes that the kernel never kills."""
@@ -137,9 +137,7 @@ def next_victims(containers: Iterable[Container]) -> set[Container]:
     return victims if len(victims) < len(set(ordered)) else set()
 
 
-def adjustments(
-    containers: Iterable[Container], *, starting: Iterable[int] = (), floor: int = GUARANTEED
-) -> dict[Container, int]:
+def adjustments(containers: Iterable[Container], *, floor: int = GUARANTEED) -> dict[Container, int]:
     """Return the `oom_score_adj` that each container needs so that the kernel follows the priorities.
 
     A container that is not in the result keeps its original value, `Container.native`. A container is left out if its
@@ -154,19 +152,11 @@ def adjustments(
     group the kernel kills in the same order as it would without priorities. But the victims are not raised for the sake
     of these distances. If a more important pod does not fit below the victims, its values move closer together.
 
-    :param starting: the priorities of pods that might start a container at any moment. Such a pod might also stay
-        pending, so it never changes the order of the running containers. It matters only if all running containers have
-        the same priority, and the starting pod has a lower one. In that case, the `oom_score_adj` values of the running
-        containers are lowered in advance, so that they are already protected when the less important pod starts.
     :param floor: a container's `oom_score_adj` is not lowered below this value
     """
     ordered = [container for container in containers if container.priority_applies]
     victims = next_victims(ordered)
-    lowest = min((container.priority for container in ordered), default=IGNORED)
-    if any(container.guaranteed for container in ordered):
-        # Lowering pods in advance brings them close to the Guaranteed pod, so only an annotation may cause that.
-        starting = [each for each in starting if not isinstance(each, AutomaticPriority)]
-    if not victims and not any(IGNORED < each < lowest for each in starting):
+    if not victims:
         if any(each.guaranteed and each.highest > GUARANTEED for each in ordered):
             return {}
         effective = effective_priority(ordered)
@@ -179,7 +169,7 @@ def adjustments(
 
     # `level` is the `oom_score_adj` of the victim with the highest native value. Without the right to lower values, the
     # more important pods can stay 1000 below the victims only if the victims are raised further.
-    granted = max((container.native for container in victims), default=HIGHEST)
+    granted = max(container.native for container in victims)
     needed = TENTH if floor < 0 else HIGHEST + max(high - low + min(low, floor) for low, high in spans.values())
     level = min(max(granted, needed, TENTH), HIGHEST)
 

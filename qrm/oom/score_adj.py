@@ -94,7 +94,6 @@ class ScoreAdjuster:
         self._pinned: set[Container] = set()
         # The lowest `oom_score_adj` to assign. It becomes 0 once the kernel has rejected an attempt to lower a value.
         self._floor = GUARANTEED
-        self._starting: dict[str, int] = {}  # the priorities of pods that may start a container, by UID
         # Killed processes that their cgroup may still list, as {process ID: `uptime` at the time of the kill}.
         self._dying: dict[int, float] = {}
 
@@ -188,7 +187,6 @@ class ScoreAdjuster:
     def _adopt(self, pods: Collection[Pod], found: tuple[Container, ...]) -> None:
         rejected, self.rejected = self.rejected, set()
         before, self.containers = self.containers, found
-        self._starting = {pod.uid: pod.priority for pod in pods if pod.starting}
         present = {container.cgroup for container in self.containers}
         left = [container for container in before if container.cgroup not in present]
         # `_read` has just read the `oom_score_adj` of every process. Pass the containers as `just_read`, so that their
@@ -204,7 +202,7 @@ class ScoreAdjuster:
             )
 
     def _plan(self) -> None:
-        self._values = adjustments(self.containers, starting=self._starting.values(), floor=self._floor)
+        self._values = adjustments(self.containers, floor=self._floor)
         self._victims = next_victims(self.containers)
         self._ceiling = protected_ceiling(self._values[victim] for victim in self._victims)
         self._pinned &= self._victims

@@ -107,6 +107,17 @@ def test_nothing_is_written_while_there_is_only_one_priority(node: Node) -> None
     assert [stored_natives(node.cgroup(pod)) for pod in pods] == [{}, {}, {}]
 
 
+@pytest.mark.parametrize("phase", ["Pending", "Running"])
+def test_a_pod_without_processes_does_not_lower_the_other_pods_to_the_services_of_the_host(
+    node: Node, phase: str
+) -> None:
+    metadata = {"name": "low", "uid": "low", "annotations": annotations_for(-50)}
+    status = {"phase": phase, "containerStatuses": [{"name": "main", "state": {"waiting": {}}}]}
+    high = node.pod("high", 50, 700)
+    ScoreAdjuster(node.root).sync([high, Pod.from_object({"metadata": metadata, "status": status})])
+    assert node.values(high) == [700]
+
+
 def test_the_native_value_survives_a_restart_of_the_agent(node: Node) -> None:
     low, high = node.pod("low", -50, 300), node.pod("high", 150, 700)
     ScoreAdjuster(node.root).sync([low, high])  # and is killed: it never calls close
