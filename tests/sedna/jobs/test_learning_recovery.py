@@ -274,3 +274,22 @@ def test_an_earlier_result_is_read_with_the_secret_of_its_store(
     reader = pod["initContainers" if kind == INCREMENTAL else "containers"][0]
     sources = {variable["name"]: variable.get("valueFrom") for variable in reader["env"]}
     assert sources["ACCESS_KEY_ID"]["secretKeyRef"]["name"] == secret
+
+
+@pytest.mark.parametrize("kind", [INCREMENTAL, LIFELONG])
+def test_a_job_that_comes_back_without_its_status_keeps_serving_until_it_deploys_again(
+    learning_scene: NewScene, kind: str
+) -> None:
+    def inference_pod() -> str | None:
+        return scene.pods().get("a-inference-0", {}).get("metadata", {}).get("uid")
+
+    scene = start(learning_scene(kind))
+    scene.until(lambda: scene.rounds() == 1)
+    scene.pass_time(20)
+    serving = scene.pods()["a-inference-0"]["metadata"]["uid"]
+    scene.cluster.delete(scene.kind, "a", propagation="Orphan")
+    scene.pass_time(20)
+    scene.create()
+    reach(scene, "Eval/Running")
+    assert inference_pod() == serving
+    scene.until(lambda: inference_pod() not in (None, serving))

@@ -25,7 +25,8 @@ class Job(Generic[S]):
     """One stored Sedna job or service, with its decoded spec.
 
     A restored job has a new UID, but the labels of its children keep the earlier UID, because the selector of a
-    Deployment is immutable. `earlier_uids` has these UIDs, by the type and the index of the worker.
+    Deployment is immutable. `earlier_uids` has these UIDs, by the type and the index of the worker. A restored
+    job may also have lost its status, so `deployed` has the `Worker.deployed` from the record of the job's site.
     """
 
     object: Object
@@ -38,6 +39,7 @@ class Job(Generic[S]):
     spec: S
     status: Mapping[str, Any]
     earlier_uids: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    deployed: str | None = None
 
     def has_uid(self, uid: str | None) -> bool:
         """Return whether a label with this UID refers to the job.

@@ -59,6 +59,7 @@ class Worker:
         the worker, so that a new version of the manager can set different variables without restarting workers.
     :param edition: a value that changes whenever the job overwrites the files that the worker downloads. If a server is
         unreachable, a new pod uses the node's earlier download only if that download had the same edition.
+    :param deployed: the time at which a learning job deployed the model that this worker serves.
     :param autoscaling: the limits of a HorizontalPodAutoscaler for the worker's Deployment.
     """
 
@@ -77,6 +78,7 @@ class Worker:
     adoptable: bool = True
     shape: Any = None
     edition: str = ""
+    deployed: str | None = None
     autoscaling: HorizontalPodAutoscaling | None = None
 
     @property

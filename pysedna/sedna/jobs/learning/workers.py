@@ -134,6 +134,7 @@ def learning_worker(
         adoptable=not awaits_restart,
         shape=shape,
         edition=spec_hash([job.uid, _attempt_of(job) if ends else deployment_of(job)]),
+        deployed=None if ends else deployment_of(job),
     )
 
 
@@ -146,4 +147,4 @@ def _attempt_of(job: Job[Any]) -> list[Any]:
 def deployment_of(job: Job[Any]) -> str | None:
     """Return a value that identifies the last deployment of a model, or None if no model has been deployed yet."""
     deployed = newest(job.conditions, stages.DEPLOY, stages.READY)
-    return None if deployed is None else str(deployed.get("lastTransitionTime"))
+    return job.deployed if deployed is None else str(deployed.get("lastTransitionTime"))

@@ -64,8 +64,7 @@ class Observer(Generic[S]):
         job = read_job(seen, self._kind.spec)
         if isinstance(job, Problem):
             return job
-        kinds = dict.fromkeys((SERVICE, POD, self._lifecycle.workload_kind))
-        job = replace(job, earlier_uids=labels.earlier_uids(job, chain.from_iterable(map(context.children, kinds))))
+        job = self._with_past(job, context)
         options, workers = self._options, self._kind.workers(job, self._options)
         observed = self._objects(job, workers, now, memory, context)
         if self._sites is not None:
@@ -95,6 +94,13 @@ class Observer(Generic[S]):
             return snapshot.spec_problem
         forbidden = check_access(job, workers, options.host_paths, options.reserved_accounts)
         return replace(snapshot, spec_problem=forbidden or self._kind.check(job) or check(job, snapshot.workloads))
+
+    def _with_past(self, job: Job[S], context: Context) -> Job[S]:
+        """Return the job with what its children and records remember from before a restore."""
+        kinds = dict.fromkeys((SERVICE, POD, self._lifecycle.workload_kind))
+        uids = labels.earlier_uids(job, chain.from_iterable(map(context.children, kinds)))
+        deployed = None if self._sites is None else self._sites.last_deployed(job.object, context)
+        return replace(job, earlier_uids=uids, deployed=deployed)
 
     def _objects(
         self, job: Job[S], workers: Sequence[Worker], now: str, memory: JobMemory, context: Context

@@ -169,7 +169,9 @@ class _SiteView:
         good = site.good if self._saved is not None else None
         forbidden = unsaved or dropped or (site.forbidden if good is None else None)
         self._warning = forbidden if forbidden != site.forbidden else None
-        self._site = msgspec.structs.replace(site, model=worker.model, node=given.node, good=good, forbidden=forbidden)
+        self._site = msgspec.structs.replace(
+            site, model=worker.model, deployed=worker.deployed, node=given.node, good=good, forbidden=forbidden
+        )
         model = snapshot.references.models.get(worker.model)
         self._version = Version.of(model) if isinstance(model, Model) else None
         of_model = (model.metadata.annotations or {}) if isinstance(model, Model) else {}

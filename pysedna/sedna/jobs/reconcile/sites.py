@@ -32,6 +32,11 @@ class Sites:
         self.warnings = PodWarnings(manager)
         self._epoch: float | None = None
 
+    def last_deployed(self, job: Object, context: Context) -> str | None:
+        """Return the value of `Job.deployed`."""
+        sites = filter(None, map(read_site, self.records.of_job(job, context).values()))
+        return next((site.deployed for site in sites if site.namespace == job.namespace), None)
+
     def observe(self, observed: Observed, job: Object, models: Iterable[str], context: Context) -> Observed:
         """Return `observed` with the job's records and warnings, and with the rollouts of the named Models."""
         records = self.records.of_job(job, context)

@@ -155,6 +155,7 @@ class Site(Base, frozen=True, kw_only=True):
     :param name: the name of the worker's job. People know the site by this name.
     :param namespace: the namespace for which the saved template was made. A backup may be restored elsewhere.
     :param model: the name of the Model that the job's spec gives to the worker, if any.
+    :param deployed: see `Worker.deployed`.
     :param stage: see the table in the module `site`.
     :param download: the result of the download pod for a replacement that needs a ticket, if there is a result.
     :param version: the version of the Model that the worker runs, or is about to run.
@@ -170,6 +171,7 @@ class Site(Base, frozen=True, kw_only=True):
     namespace: str = ""
     node: str = ""
     model: str = ""
+    deployed: str | None = None
     state: State = "Starting"
     outage: Outage | None = None
     stage: Settled | OnTrial | GoingBack = Settled()
