@@ -46,16 +46,16 @@ _Location = dict[str, str | None]  # the values of the `_FIELDS` in the spec of 
 _Locations = dict[str, _Location]  # keyed by kind and name, such as "Model small"
 
 
-def with_inputs(snapshot: JobSnapshot) -> JobSnapshot:
+def with_inputs(snapshot: JobSnapshot) -> JobSnapshot | Problem:
     """Return the snapshot with its workers adjusted to the job's Models and Datasets (see the module docstring).
 
-    Users can edit the recorded inputs. If these inputs make the job too large, the result has that problem.
+    Users can edit the recorded inputs. If these inputs make the job too large, the result is that problem.
     """
     together = [workload for workload in snapshot.workloads if workload.kind == POD and not workload.worker.independent]
-    if together:
-        snapshot = _keep_inputs(snapshot, together[0])
-    workloads = [_place(_follow_models(workload, snapshot), snapshot) for workload in snapshot.workloads]
-    return replace(snapshot, workloads=workloads)
+    kept = _keep_inputs(snapshot, together[0]) if together else snapshot
+    if isinstance(kept, Problem):
+        return kept
+    return replace(kept, workloads=[_place(_follow_models(workload, kept), kept) for workload in kept.workloads])
 
 
 def away_from_dataset(snapshot: JobSnapshot) -> Problem | None:
@@ -90,7 +90,7 @@ def downloaded_models(pods: Iterable[Object], kind: str) -> list[dict[str, Any]]
     return msgspec.to_builtins(models) or None
 
 
-def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
+def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot | Problem:
     """Return the snapshot with each Model and Dataset reset to the location that the job's workers started with."""
     job, found = snapshot.job, snapshot.references
     every = [input_ for workload in snapshot.workloads for input_ in workload.worker.inputs]
@@ -112,7 +112,7 @@ def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
         if key in changed or in_job[key].commit:
             found = _with_object(found, key, location, in_job[key].commit)
     if changed and (problem := check_size([workload.worker for workload in snapshot.workloads], found)):
-        return replace(snapshot, spec_problem=problem)
+        return problem
     usable = _locations(every, found) if changed else current
     known = {key: location for key, location in started.items() if location is not None and key in usable}
     # Each pod has an annotation with the locations of the Models and Datasets that the pod uses. That annotation is

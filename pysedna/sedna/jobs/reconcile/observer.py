@@ -90,8 +90,8 @@ class Observer(Generic[S]):
                 reserved_accounts=options.reserved_accounts,
             )
         )
-        if snapshot.spec_problem is not None:
-            return snapshot.spec_problem
+        if isinstance(snapshot, Problem):
+            return snapshot
         forbidden = check_access(job, workers, options.host_paths, options.reserved_accounts)
         return replace(snapshot, spec_problem=forbidden or self._kind.check(job) or check(job, snapshot.workloads))
 
