@@ -18,23 +18,10 @@ from functools import partial
 from typing import Any, Generic, TypeVar
 from weakref import WeakKeyDictionary
 
-from informers import (
-    ApiError,
-    Event,
-    GroupVersionKind,
-    Object,
-    ObjectKey,
-)
+from informers import ApiError, Event, GroupVersionKind, Object, ObjectKey
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from informers.support import checked
-from pysedna.controller import (
-    Context,
-    Controller,
-    Manager,
-    Owns,
-    Result,
-    rfc3339,
-)
+from pysedna.controller import Context, Controller, Manager, Owns, Result, rfc3339
 from pysedna.sedna.api import JobWorker
 from pysedna.sedna.api.common import Base
 from pysedna.sedna.edge import EdgeSink, Key
@@ -42,13 +29,7 @@ from pysedna.sedna.edge.claims import NullSink
 from pysedna.sedna.edge.objects import edge_object
 from pysedna.sedna.jobs.children import problems
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.reconcile import (
-    batching,
-    lost_pods,
-    preparation,
-    rollouts,
-    verdicts,
-)
+from pysedna.sedna.jobs.reconcile import batching, lost_pods, preparation, rollouts, verdicts
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, problem_fields, update_status
 from pysedna.sedna.jobs.reconcile.decision import Choice, decide
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions

@@ -6,17 +6,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from informers import (
-    GroupVersionKind,
-)
+from informers import GroupVersionKind
 from informers.kinds import POD
-from pysedna.controller import (
-    FailedWrite,
-)
-from pysedna.sedna.jobs.reconcile import (
-    desired_children,
-    lost_pods,
-)
+from pysedna.controller import FailedWrite
+from pysedna.sedna.jobs.reconcile import desired_children, lost_pods
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle, Plan
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 from pysedna.sedna.jobs.reconcile.takeover import outdated_pods

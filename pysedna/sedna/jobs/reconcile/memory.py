@@ -9,12 +9,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from informers import (
-    ObjectKey,
-)
-from pysedna.controller import (
-    FailedWrite,
-)
+from informers import ObjectKey
+from pysedna.controller import FailedWrite
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.reconcile.evictions import Evictions
 

@@ -7,16 +7,10 @@ from dataclasses import replace
 from itertools import chain
 from typing import Generic, TypeVar
 
-from informers import (
-    Object,
-    ObjectKey,
-)
+from informers import Object, ObjectKey
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from informers.objects import unix_time
-from pysedna.controller import (
-    Context,
-    EventRecorder,
-)
+from pysedna.controller import Context, EventRecorder
 from pysedna.sedna.api.common import Base
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.checks import check_access

@@ -8,32 +8,15 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Literal, NamedTuple
 
-from informers import (
-    ConflictError,
-    GroupVersionKind,
-    InformersError,
-    InvalidError,
-    NotFoundError,
-    Object,
-    ObjectKey,
-)
+from informers import ConflictError, GroupVersionKind, InformersError, InvalidError, NotFoundError, Object, ObjectKey
 from informers.kinds import DEPLOYMENT, POD
-from pysedna.controller import (
-    Cancelled,
-    Children,
-    Context,
-    FailedWrite,
-    is_paused,
-)
+from pysedna.controller import Cancelled, Children, Context, FailedWrite, is_paused
 from pysedna.sedna.api.common import MODEL
 from pysedna.sedna.jobs.children import deployments, labels, problems
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import may_run
 from pysedna.sedna.jobs.children.problems import Problem, combine
-from pysedna.sedna.jobs.reconcile import (
-    holds,
-    pod_upkeep,
-)
+from pysedna.sedna.jobs.reconcile import holds, pod_upkeep
 from pysedna.sedna.jobs.reconcile.decision import Decision
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind
 from pysedna.sedna.jobs.reconcile.lifecycle import Plan
