@@ -6,6 +6,7 @@ from typing import Any
 
 from informers import InvalidError
 from pysedna.sedna.jobs import feature_extraction
+from pysedna.sedna.jobs.children import labels
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 
@@ -113,6 +114,17 @@ def test_pods_that_were_rejected_for_the_room_of_their_predecessor_cause_no_dela
         scene.cluster.patch(world.POD, name, rejected, subresource="status")
         scene.settle()
     assert "WorkerEvicted" not in [event.reason for event in scene.recorder.events]
+
+
+def test_the_last_evicted_pod_stays_only_while_the_deployment_has_its_template() -> None:
+    scene = Scene()
+    evicted = scene.report(REJECTED)
+    scene.settle()
+    assert scene.cluster.find(world.POD, evicted) is not None
+    earlier = {"metadata": {"labels": {labels.hash_label(KIND[1]): "earlier"}}}
+    scene.cluster.patch(world.POD, evicted, earlier)
+    scene.settle()
+    assert scene.cluster.find(world.POD, evicted) is None
 
 
 def test_a_policy_that_denies_the_end_of_a_hold_is_reported_and_the_end_is_retried() -> None:
