@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from informers import GroupVersionKind
+from informers import GroupVersionKind, Object
 from informers.kinds import POD
 from pysedna.controller import FailedWrite
 from pysedna.sedna.jobs.reconcile import desired_children, lost_pods
@@ -53,6 +53,8 @@ def decide(stored: JobSnapshot, choice: Choice, lifecycle: Lifecycle) -> Decisio
     by_kind = desired_children.children(plan.children, (chosen if plan.adopt else stored).observed, job)
     if plan.adopt:
         by_kind[POD] = {**by_kind[POD], **outdated_pods(stored, chosen)}
+    by_kind = {kind: _with_orphans(each, stored.observed.of(kind)) for kind, each in by_kind.items()}
+    download_pods = _with_orphans(chosen.replacements.download_pods, stored.observed.download_pods)
     new = desired_children.new(by_kind, stored.observed)
     writes = new or plan.is_expired or plan.model_status or desired_children.changes(by_kind, stored.observed, job)
     waits = (
@@ -65,9 +67,18 @@ def decide(stored: JobSnapshot, choice: Choice, lifecycle: Lifecycle) -> Decisio
     return Decision(
         chosen,
         plan,
-        desired=[child for each in (*by_kind.values(), chosen.replacements.download_pods) for child in each.values()],
+        desired=[child for each in (*by_kind.values(), download_pods) for child in each.values()],
         new=new,
         needs_current_caches=bool(writes),
         unsaved=choice.unsaved,
         waits=[wait for wait in waits if wait is not None],
     )
+
+
+def _with_orphans(desired: desired_children.ByName, live: Mapping[str, Object]) -> desired_children.ByName:
+    """Return the desired children and the orphans.
+
+    `apply_children` never deletes an orphan. So one reconcile takes an outdated orphan back, and the next deletes it.
+    """
+    orphans = {name: child for name, child in live.items() if not child.controller and not child.deletion_timestamp}
+    return {**orphans, **desired}

@@ -10,6 +10,7 @@ import pytest
 from informers import Object
 from pysedna.sedna.status.observe import job_of
 from tests.sedna.jobs import world
+from tests.sedna.jobs.federated_scene import NAMES, FederatedScene
 from tests.sedna.jobs.rollouts.fleet import REVISION, Fleet, models
 
 
@@ -63,3 +64,14 @@ def test_a_service_does_not_take_workers_that_were_made_for_another_namespace() 
     fleet.pass_time(20)
     assert fleet.site(0)["active"] == 0
     assert not any(each["metadata"].get("ownerReferences") for each in fleet.cluster.all(world.DEPLOYMENT))
+
+
+def test_a_job_that_comes_back_with_another_spec_replaces_its_orphaned_workers(running: FederatedScene) -> None:
+    cluster = running.cluster
+    (job,), orphans = cluster.all(world.FL), {pod["metadata"]["uid"] for pod in running.pods().values()}
+    cluster.delete(world.FL, "defects", propagation="Orphan")
+    running.settle()
+    cluster.create({**job, "metadata": {"name": "defects", "namespace": "ns"}})
+    running.edit("64")
+    running.settle()
+    assert sorted(name for name, pod in running.pods().items() if pod["metadata"]["uid"] not in orphans) == NAMES
