@@ -325,9 +325,11 @@ def explain(
         if pods_file:
             elsewhere = [pod for pod in pods if pod["metadata"]["uid"] not in here and not _has_ended(pod)]
             containers += [container for pod in elsewhere for container in estimate_containers(pod, total, ceilings)]
-        backend = backend or (MAP if follows_map(map_path) else SCORE_ADJ)
-        click.echo(explanation(containers, total, uses_map=backend == MAP))
-        click.echo(f"The list shows the order of the backend {backend}.")
+        in_use = backend or (MAP if follows_map(map_path) else SCORE_ADJ)
+        click.echo(explanation(containers, total, uses_map=in_use == MAP))
+        click.echo(f"The list shows the order of the backend {in_use}.")
+        if backend is None and in_use == SCORE_ADJ:
+            click.echo("No program that reads the map was found. Without one, the backend map has no effect.")
         shown = {container.uid for container in containers}
         infos = [PodInfo.from_object(obj, pod) for obj, pod in zip(pods, known, strict=True) if pod.uid in shown]
         measured = MemoryMeter(cgroup_hierarchies().memory).pods([info.estimated() for info in infos])
