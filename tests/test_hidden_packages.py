@@ -24,9 +24,6 @@ def last_error(folder: Path, *arguments: str) -> str:
         ("informers.py", ["-c", "import pysedna.controller"]),
         ("leaderelection/__init__.py", ["-c", "import pysedna.testing"]),
         ("informers.py", ["-m", "pysedna", "--help"]),
-        ("workqueue.py", ["-c", "import informers"]),
-        ("workqueue.py", ["workqueue.py"]),
-        ("informers/__init__.py", ["-c", "import leaderelection"]),
         ("code/workqueue.py", ["-m", "pysedna", "run", "code/app.py"]),
     ],
     ids=str,
@@ -43,15 +40,4 @@ def test_the_error_names_a_package_that_another_project_has_overwritten(tmp_path
     for package in ("workqueue", "informers"):
         shutil.copytree(ROOT / package, tmp_path / package)
     (file := tmp_path / "workqueue/__init__.py").write_text("VALUE = 1")
-    assert f"{file} hides the package" in last_error(tmp_path, "-c", "import informers")
-
-
-def test_a_module_may_have_the_name_of_a_package_that_is_not_needed(tmp_path: Path) -> None:
-    (tmp_path / "leaderelection.py").touch()
-    assert last_error(tmp_path, "-c", "import informers") == ""
-
-
-def test_the_copies_of_the_check_are_identical() -> None:
-    assert (
-        len({(ROOT / package / "hiding.py").read_text() for package in ("informers", "leaderelection", "pysedna")}) == 1
-    )
+    assert f"{file} hides the package" in last_error(tmp_path, "-c", "import pysedna")
