@@ -14,11 +14,6 @@ objects and notifies handlers of changes. Errors are in `informers.errors`, test
         print(namespaces.lister.get("default").name)  # reads the cache, not the server
 """
 
-# ruff: noqa: E402 - the check has to run before the imports that would fail
-from informers.hiding import check_not_hidden
-
-check_not_hidden("workqueue")
-
 from informers.cache.backoff import BackoffConfig
 from informers.cache.delta_fifo import Delta, DeltaFIFO, Deltas, DeltaType, Tombstone
 from informers.cache.event import Event, EventType, Reason

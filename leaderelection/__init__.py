@@ -21,12 +21,7 @@ With a `ShardElector`, all replicas work at the same time, each on its own share
     elector.run(threading.Event())  # returns when work returns
 """
 
-# ruff: noqa: E402 - the check has to run before the imports that would fail
 from __future__ import annotations
-
-from leaderelection.hiding import check_not_hidden
-
-check_not_hidden("workqueue", "informers")
 
 from leaderelection.aio import lead
 from leaderelection.caches import Cache

@@ -2,9 +2,6 @@
 
 The folder of a script comes first on `sys.path`, so a user's own `workqueue.py` is imported instead of our package.
 Without this check, the error would be about a missing name, and would not mention the user's file.
-
-`pysedna`, `leaderelection` and `informers` each have an identical copy of this file. They cannot share one copy,
-because the package that held it could be the hidden package.
 """
 
 import sys
