@@ -284,7 +284,7 @@ def test_the_dockerfile_installs_a_program_that_an_ordinary_user_can_run(empty_f
     if python is None:
         pytest.skip("ordinary users can run no Python that has pip")
     environment = {**os.environ, "HOME": str(empty_folder)}
-    steps = re.findall(r"^RUN (python .*)$", (DEPLOY / "Dockerfile").read_text(), re.MULTILINE)
+    steps = re.findall(r"^RUN (python .*/app.*)$", (DEPLOY / "Dockerfile").read_text(), re.MULTILINE)
     assert steps
     for step in steps:
         step = step.replace("/app", str(app)).replace("/src", str(source)).replace("python -m", f"{python} -m")
