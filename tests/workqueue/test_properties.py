@@ -1,4 +1,7 @@
-"""The queues of this package under the machine of the kit, each in every size: pure core, threads, asyncio."""
+"""The properties of the work queue hold for its pure core, for `WorkQueue` and for `AsyncWorkQueue`.
+
+docs/concepts/workqueue.md lists the properties. The state machine that checks them is in `workqueue.testing`.
+"""
 
 from __future__ import annotations
 
