@@ -40,8 +40,11 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo demo-controller demo-partition demo-llm test-llm test test-all test-properties soak kube test-kube test-matrix test-lower-bounds test-releases test-fleet test-platform test-e2e bench coverage format lint lint-workflows docs protocol bpf check-bpf dist clean
 
-help:  ## what can be made
-	@sed -n 's/^\([a-z0-9%-]*\):.*## /\1\t/p' Makefile | sed 's/%\t/X.Y\t/' | awk -F '\t' '{printf "  make %-19s %s\n", $$1, $$2}'
+help:
+	@awk -F ':.*## ' '/^##@/ {print gap substr($$0, 5) ":"; gap = "\n"} \
+		/^[a-z].*## / {sub(/%/, "X.Y", $$1); printf "  make %-19s %s\n", $$1, $$2}' Makefile
+
+##@ Every day
 
 demo: $(VENV)/.installed-demo  ## run Sedna jobs on the embedded cluster and check each step
 	$(BIN)/pysedna demo $(DEMO_ARGS)
@@ -49,83 +52,8 @@ demo: $(VENV)/.installed-demo  ## run Sedna jobs on the embedded cluster and che
 demo-controller: $(INSTALLED)  ## run a controller made of informers, a work queue and an elector on the embedded cluster
 	$(BIN)/python examples/sample_controller/demo.py
 
-# The check comes before the installation, so that a user without root does not wait for the error.
-demo-partition:  ## cut the network link of a real leader, and compare the failover with the simulator (as root)
-	@test "$$(id -u)" = 0 || { echo "This demo creates network namespaces, which needs root: run sudo make $@" >&2; exit 2; }
-	@$(MAKE) --silent --no-print-directory $(INSTALLED)
-	$(BIN)/python -m examples.network_partition $(DEMO_ARGS)
-
-demo-llm: $(LLM_VENV)/.installed  ## serve two language models at the edge and in the cloud; needs 9 GB of disk (DEMO_ARGS=--serve)
-	$(LLM_VENV)/bin/python examples/language_models/run.py build/language-models $(DEMO_ARGS)
-
-test-llm: $(LLM_VENV)/.installed  ## test that example
-	$(LLM_VENV)/bin/python -m pytest examples/language_models $(PYTEST_ARGS)
-
 test: $(INSTALLED)  ## run the tests, without those that take long or need a real control plane
 	$(PYTEST) -m "not slow and not kube" $(PYTEST_ARGS)
-
-test-all: $(INSTALLED)  ## run every test that needs no real control plane
-	JOBS_EXAMPLES=15 $(PYTEST) --durations 20 -m "not kube" $(PYTEST_ARGS)
-
-test-properties: $(INSTALLED)  ## run all property tests with a new seed, or repeat a run (SEED=number)
-	@seed=$(or $(SEED),$$($(BIN)/python -c 'import secrets; print(secrets.randbits(32))')); \
-	echo "Running the property tests with seed $$seed"; \
-	$(PYTEST) -m hypothesis --hypothesis-seed=$$seed $(PYTEST_ARGS); status=$$?; \
-	echo "To repeat this run: make test-properties SEED=$$seed" $(call SHOW,JOBS_EXAMPLES CHILDREN_EXAMPLES PYTEST_ARGS); \
-	exit $$status
-
-soak: $(CONTROL_PLANE)  ## run the property tests with new seeds, then Sedna kinds, reconcilers, StatefulSets and elections under faults (as root; SOAK_ARGS=1-1000)
-	@$(MAKE) --no-print-directory test-properties JOBS_EXAMPLES=50 CHILDREN_EXAMPLES=2000 PYTEST_ARGS="--timeout 3600 $(PYTEST_ARGS)"
-	$(PYTEST) -m "soak and not kube" $(PYTEST_ARGS)
-	ALL_FAULTS=1 $(PYTEST) --timeout 3600 tests/examples/test_convergence.py tests/sedna/jobs/test_convergence.py $(PYTEST_ARGS)
-	$(BIN)/python -m tests.controller.histories $(SOAK_ARGS)
-	$(BIN)/python -m tests.controller.stateful_set_histories $(SOAK_ARGS)
-	@$(BIN)/python -m tests.leaderelection.election_runs $(SOAK_ARGS)
-
-kube: $(INSTALLED)  ## install a real control plane and kubectl into the cache
-	@$(PIP) py-rattler
-	$(BIN)/pysedna install-kube
-
-test-kube: $(CONTROL_PLANE)  ## run the tests on a real control plane
-	$(PYTEST) --durations 20 -m kube $(PYTEST_ARGS)
-
-test-matrix: test-kubernetes-1.32 test-python-3.11 test-python-3.12 test-python-3.14 test-lower-bounds  ## run the next three targets for the other supported versions; needs micromamba
-
-test-kubernetes-%:  ## run `make test-kube` on this version of Kubernetes from conda-forge
-	$(call FROM_CONDA,kubernetes-$*,kubernetes-server=$* kubernetes-client=$* etcd)
-	build/kubernetes-$*/bin/kube-apiserver --version
-	@KUBEBUILDER_ASSETS=$(abspath build/kubernetes-$*/bin) $(MAKE) --no-print-directory test-kube
-
-test-python-%:  ## run `make test` on this version of Python from conda-forge
-	$(call FROM_CONDA,python-$*,python=$*)
-	@$(MAKE) --no-print-directory test PYTHON=$(abspath build/python-$*/bin/python) VENV=.venv-$*
-
-test-lower-bounds: .venv-lowest/.installed  ## run `make test` on Python 3.11 with the oldest dependencies that setup.cfg allows
-	@$(MAKE) --no-print-directory test VENV=.venv-lowest INSTALLED=$<
-
-test-releases:  ## install, upgrade and uninstall the releases of other projects (RELEASES=folder)
-	@$(MAKE) --no-print-directory test-kube PYTEST_ARGS="-m releases --numprocesses 0 $(PYTEST_ARGS)"
-
-test-fleet:  ## roll good and bad models out to 200 simulated sites, and to 8 with Sedna's CRDs, on a real control plane, and kill the manager meanwhile
-	@$(MAKE) --no-print-directory test-kube PYTEST_ARGS="-m fleet --numprocesses 0 --capture no tests/sedna/fleet $(PYTEST_ARGS)"
-
-test-platform: export PATH := $(abspath build/platform/bin):$(abspath build/prometheus/usr/bin):$(PATH)
-test-platform: $(CONTROL_PLANE)  ## install, break, repair and remove operators with the real Helm, Argo CD and Prometheus (as root, on Debian; needs micromamba)
-	$(call FROM_CONDA,platform,kubernetes-helm=4 argocd-cli=3 redis-server=8)
-	@bash .ci/from-debian prometheus prometheus promtool
-	REQUIRE_HELM=1 REQUIRE_PROMTOOL=1 $(PYTEST) --numprocesses 0 tests/cli/test_chart.py tests/cli/test_alerts.py
-	$(PYTEST) --numprocesses 0 --capture no --verbose -m platform tests/platform $(PYTEST_ARGS)
-
-test-e2e: kube  ## install everything on a real node in QEMU, and run out of memory (as root; E2E_TRIALS=20, E2E_NODES=50)
-	PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --verbose --durations 20 --numprocesses 2 --dist loadgroup tests/e2e $(PYTEST_ARGS)
-
-# The etcd of `make kube` is too old for streamed lists, so Debian's is used where it can be downloaded.
-bench: $(VENV)/.installed-bench  ## compare with controller-runtime, kopf, cloudcoil and the official client, and write docs/internals/benchmarks.md; 75 minutes
-	@test -n "$$KUBEBUILDER_ASSETS" || $(BIN)/pysedna install-kube >/dev/null
-	@TEST_ASSET_ETCD=$${TEST_ASSET_ETCD:-$$(bash .ci/newer-etcd)} $(BIN)/python benchmarks/run.py $(BENCH_ARGS)
-
-coverage: $(VENV)/.installed-dev  ## show which lines and branches `make test` misses, in build/coverage
-	$(PYTEST) -m "not slow and not kube" --cov --cov-report term:skip-covered --cov-report html:build/coverage $(PYTEST_ARGS)
 
 format: $(VENV)/.installed-dev  ## sort imports and format the code
 	$(BIN)/ruff check --fix-only .
@@ -145,13 +73,108 @@ lint: $(VENV)/.installed-dev  ## check style, types, docstrings, and the import 
 	$(BIN)/mypy examples/training/*.py
 	$(BIN)/mypy benchmarks/*.py
 
-lint-workflows:  ## check the workflows for GitHub; needs micromamba
-	$(call FROM_CONDA,actionlint,actionlint shellcheck)
-	PATH="$(abspath build/actionlint/bin):$$PATH" actionlint .github/workflows/*.yaml
-
 docs: $(VENV)/.installed-docs  ## build the documentation site into build/docs; a warning is an error
 	$(BIN)/python -m sphinx --quiet --fail-on-warning --jobs auto docs build/docs
 	@echo "open build/docs/index.html"
+
+clean:  ## remove the virtual environments and every cache
+	rm -rf .venv .venv-* build dist *.egg-info .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache
+	find . -name __pycache__ -type d -prune -exec rm -rf {} +
+
+##@ More demos
+
+# The check comes before the installation, so that a user without root does not wait for the error.
+demo-partition:  ## cut the network link of a real leader, and compare the failover with the simulator (as root)
+	@test "$$(id -u)" = 0 || { echo "This demo creates network namespaces, which needs root: run sudo make $@" >&2; exit 2; }
+	@$(MAKE) --silent --no-print-directory $(INSTALLED)
+	$(BIN)/python -m examples.network_partition $(DEMO_ARGS)
+
+demo-llm: $(LLM_VENV)/.installed  ## serve two language models at the edge and in the cloud; needs 9 GB of disk (DEMO_ARGS=--serve)
+	$(LLM_VENV)/bin/python examples/language_models/run.py build/language-models $(DEMO_ARGS)
+
+##@ Longer tests
+
+test-all: $(INSTALLED)  ## run every test that needs no real control plane
+	JOBS_EXAMPLES=15 $(PYTEST) --durations 20 -m "not kube" $(PYTEST_ARGS)
+
+test-properties: $(INSTALLED)  ## run all property tests with a new seed, or repeat a run (SEED=number)
+	@seed=$(or $(SEED),$$($(BIN)/python -c 'import secrets; print(secrets.randbits(32))')); \
+	echo "Running the property tests with seed $$seed"; \
+	$(PYTEST) -m hypothesis --hypothesis-seed=$$seed $(PYTEST_ARGS); status=$$?; \
+	echo "To repeat this run: make test-properties SEED=$$seed" $(call SHOW,JOBS_EXAMPLES CHILDREN_EXAMPLES PYTEST_ARGS); \
+	exit $$status
+
+kube: $(INSTALLED)  ## install a real control plane and kubectl into the cache
+	@$(PIP) py-rattler
+	$(BIN)/pysedna install-kube
+
+test-kube: $(CONTROL_PLANE)  ## run the tests on a real control plane
+	$(PYTEST) --durations 20 -m kube $(PYTEST_ARGS)
+
+coverage: $(VENV)/.installed-dev  ## show which lines and branches `make test` misses, in build/coverage
+	$(PYTEST) -m "not slow and not kube" --cov --cov-report term:skip-covered --cov-report html:build/coverage $(PYTEST_ARGS)
+
+##@ Before a release
+
+test-matrix: test-kubernetes-1.32 test-python-3.11 test-python-3.12 test-python-3.14 test-lower-bounds  ## run the next three targets for the other supported versions; needs micromamba
+
+test-kubernetes-%:  ## run `make test-kube` on this version of Kubernetes from conda-forge
+	$(call FROM_CONDA,kubernetes-$*,kubernetes-server=$* kubernetes-client=$* etcd)
+	build/kubernetes-$*/bin/kube-apiserver --version
+	@KUBEBUILDER_ASSETS=$(abspath build/kubernetes-$*/bin) $(MAKE) --no-print-directory test-kube
+
+test-python-%:  ## run `make test` on this version of Python from conda-forge
+	$(call FROM_CONDA,python-$*,python=$*)
+	@$(MAKE) --no-print-directory test PYTHON=$(abspath build/python-$*/bin/python) VENV=.venv-$*
+
+test-lower-bounds: .venv-lowest/.installed  ## run `make test` on Python 3.11 with the oldest dependencies that setup.cfg allows
+	@$(MAKE) --no-print-directory test VENV=.venv-lowest INSTALLED=$<
+
+soak: $(CONTROL_PLANE)  ## run the property tests with new seeds, then Sedna kinds, reconcilers, StatefulSets and elections under faults (as root; SOAK_ARGS=1-1000)
+	@$(MAKE) --no-print-directory test-properties JOBS_EXAMPLES=50 CHILDREN_EXAMPLES=2000 PYTEST_ARGS="--timeout 3600 $(PYTEST_ARGS)"
+	$(PYTEST) -m "soak and not kube" $(PYTEST_ARGS)
+	ALL_FAULTS=1 $(PYTEST) --timeout 3600 tests/examples/test_convergence.py tests/sedna/jobs/test_convergence.py $(PYTEST_ARGS)
+	$(BIN)/python -m tests.controller.histories $(SOAK_ARGS)
+	$(BIN)/python -m tests.controller.stateful_set_histories $(SOAK_ARGS)
+	@$(BIN)/python -m tests.leaderelection.election_runs $(SOAK_ARGS)
+
+test-releases:  ## install, upgrade and uninstall the releases of other projects (RELEASES=folder)
+	@$(MAKE) --no-print-directory test-kube PYTEST_ARGS="-m releases --numprocesses 0 $(PYTEST_ARGS)"
+
+test-fleet:  ## roll good and bad models out to 200 simulated sites, and to 8 with Sedna's CRDs, on a real control plane, and kill the manager meanwhile
+	@$(MAKE) --no-print-directory test-kube PYTEST_ARGS="-m fleet --numprocesses 0 --capture no tests/sedna/fleet $(PYTEST_ARGS)"
+
+test-platform: export PATH := $(abspath build/platform/bin):$(abspath build/prometheus/usr/bin):$(PATH)
+test-platform: $(CONTROL_PLANE)  ## install, break, repair and remove operators with the real Helm, Argo CD and Prometheus (as root, on Debian; needs micromamba)
+	$(call FROM_CONDA,platform,kubernetes-helm=4 argocd-cli=3 redis-server=8)
+	@bash .ci/from-debian prometheus prometheus promtool
+	REQUIRE_HELM=1 REQUIRE_PROMTOOL=1 $(PYTEST) --numprocesses 0 tests/cli/test_chart.py tests/cli/test_alerts.py
+	$(PYTEST) --numprocesses 0 --capture no --verbose -m platform tests/platform $(PYTEST_ARGS)
+
+test-e2e: kube  ## install everything on a real node in QEMU, and run out of memory (as root; E2E_TRIALS=20, E2E_NODES=50)
+	PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --verbose --durations 20 --numprocesses 2 --dist loadgroup tests/e2e $(PYTEST_ARGS)
+
+test-llm: $(LLM_VENV)/.installed  ## test the example of `make demo-llm`
+	$(LLM_VENV)/bin/python -m pytest examples/language_models $(PYTEST_ARGS)
+
+# The etcd of `make kube` is too old for streamed lists, so Debian's is used where it can be downloaded.
+bench: $(VENV)/.installed-bench  ## compare with controller-runtime, kopf, cloudcoil and the official client, and write docs/internals/benchmarks.md; 85 minutes
+	@test -n "$$KUBEBUILDER_ASSETS" || $(BIN)/pysedna install-kube >/dev/null
+	@TEST_ASSET_ETCD=$${TEST_ASSET_ETCD:-$$(bash .ci/newer-etcd)} $(BIN)/python benchmarks/run.py $(BENCH_ARGS)
+
+dist:  ## build the archives for PyPI, and check them (TAG=vX.Y.Z also checks their version)
+	@test -x .venv-dist/bin/python || $(PYTHON) -m venv .venv-dist
+	.venv-dist/bin/python -m pip --disable-pip-version-check install --quiet build twine
+	rm -rf dist
+	.venv-dist/bin/python -m build >/dev/null
+	.venv-dist/bin/python -m twine check --strict dist/*
+	@test -z "$(TAG)" || test -f "dist/pysedna-$(TAG:v%=%).tar.gz" || { echo "TAG must be v and the version in setup.cfg, got '$(TAG)'" >&2; exit 2; }
+
+##@ After a change of workflows, .proto files or BPF programs
+
+lint-workflows:  ## check the workflows for GitHub; needs micromamba
+	$(call FROM_CONDA,actionlint,actionlint shellcheck)
+	PATH="$(abspath build/actionlint/bin):$$PATH" actionlint .github/workflows/*.yaml
 
 protocol:  ## compile the .proto files of the memory plugin after a change
 	@test -x .venv-protoc/bin/python || $(PYTHON) -m venv .venv-protoc
@@ -166,18 +189,6 @@ check-bpf:  ## check that the committed BPF objects match their sources
 	@mkdir -p build
 	@for source in $(BPF_SOURCES); do $(call COMPILE_BPF,build/check.bpf.o) || exit; \
 		cmp -s build/check.bpf.o $${source%.c}.o || { echo "$${source%.c}.o does not match its source: run make bpf" >&2; exit 1; }; done
-
-dist:  ## build the archives for PyPI, and check them (TAG=vX.Y.Z also checks their version)
-	@test -x .venv-dist/bin/python || $(PYTHON) -m venv .venv-dist
-	.venv-dist/bin/python -m pip --disable-pip-version-check install --quiet build twine
-	rm -rf dist
-	.venv-dist/bin/python -m build >/dev/null
-	.venv-dist/bin/python -m twine check --strict dist/*
-	@test -z "$(TAG)" || test -f "dist/pysedna-$(TAG:v%=%).tar.gz" || { echo "TAG must be v and the version in setup.cfg, got '$(TAG)'" >&2; exit 2; }
-
-clean:  ## remove the virtual environments and every cache
-	rm -rf .venv .venv-* build dist *.egg-info .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache
-	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 $(VENV)/.installed-%: setup.cfg pyproject.toml constraints.txt
 	@test -n "$(PYTHON)" || { echo "No Python 3.11 or newer with the venv module on the PATH;" \
