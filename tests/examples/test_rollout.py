@@ -1,4 +1,4 @@
-"""The commands of examples/rollout/README.md work, and print what the project's README shows."""
+"""The commands of examples/rollout/README.md work, and print what that page shows."""
 
 import os
 import re
@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-PAGE = (ROOT / "examples/rollout/README.md").read_text()
+PAGE, TRANSCRIPTS = (ROOT / "examples/rollout/README.md").read_text().split("## What you see")
 CLUSTER, MANAGER, START, GOOD, BAD = re.findall(r"```\n(.*?)```", PAGE, re.DOTALL)
 
 # The statuses of the services that wait may follow the Model's status a moment later.
@@ -41,8 +41,7 @@ def test_a_reader_sees_the_rollouts_that_the_readme_shows(tmp_path: Path) -> Non
     done = subprocess.run(["bash", "-c", script], cwd=tmp_path, env=environment, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
 
-    readme = (ROOT / "README.md").read_text()
-    commands = re.findall(r"^\$ (kubectl [^#\n]*)", readme, re.MULTILINE)
+    commands = re.findall(r"^\$ (kubectl [^#\n]*)", TRANSCRIPTS, re.MULTILINE)
     assert commands
     assert {command.strip() for command in commands} <= {*GOOD.splitlines(), *BAD.splitlines()}
-    assert set() < rows(readme) <= rows(done.stdout), done.stdout
+    assert set() < rows(TRANSCRIPTS) <= rows(done.stdout), done.stdout

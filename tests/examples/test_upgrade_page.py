@@ -1,4 +1,4 @@
-"""The README and docs/howto/upgrade.md show what `pysedna diff` really prints for a new version of an example."""
+"""docs/howto/upgrade.md shows what `pysedna diff` really prints for a new version of an example."""
 
 import re
 import runpy
@@ -46,13 +46,6 @@ def running(file: Path, kind: str, names: list[str], spec: dict[str, str]) -> It
         with RunningManager(manager):
             eventually(lambda: all("status" in each for each in objects.iterate()))
             yield diff
-
-
-def test_the_output_in_the_readme_is_real(tmp_path: Path) -> None:
-    old, file = (ROOT / "examples/pages.py").read_text(), tmp_path / "pages.py"
-    file.write_text(old)
-    with running(file, "Page", ["welcome"], {"title": "Hello"}) as diff:
-        assert [diff(old.replace('f"# ', 'f"## '))] == outputs_on("README.md")
 
 
 def test_the_output_before_and_after_the_upgrade_is_real(tmp_path: Path) -> None:
