@@ -13,8 +13,9 @@ deleted                ORPHAN          collected     kept
 deleted                UNKNOWN         collected     kept, with a warning
 opted out and deleted  CASCADE         collected     pruned
 opted out and deleted  ORPHAN          collected     kept
-opted out and deleted  UNKNOWN         collected     kept, with a warning
-opted out and deleted  UNCONTRADICTED  collected     pruned, unless that would delete a StatefulSet's claims
+opted out and deleted  UNKNOWN         collected     kept, with a warning if pruning would delete the child
+opted out and deleted  UNCONTRADICTED  collected     pruned, but a StatefulSet whose claims would be deleted
+                                                     with it is kept, with a warning
 =====================  ==============  ============  =======================================================
 
 - *Pruned* means that we delete the child only if we would delete it as a child that is no longer desired. So a
@@ -31,6 +32,9 @@ These rules hold in every row:
   (`retention.is_deletable`).
 - If we keep one of our children, we also keep that child's Namespace.
 - A paused child is not deleted. If we have to delete it for a deleted owner, the owner waits for the pause to end.
+
+An interrupted replacement of a StatefulSet can leave pods without their StatefulSet. If the owner is deleted, we delete
+such pods outside its namespace only with CASCADE. Otherwise we keep the pods, and warn (see `kinds.stateful_set`).
 
 `plan_cleanup` applies the table. The module `cleanup` gathers the facts for it, and sends the requests. A `finalize`
 function can also have children pruned, and the module `pruning` then spares the same orphans.
