@@ -24,6 +24,7 @@ from informers import Event, Object
 
 GO, GO_APPLY, GO_WAVES = "controller-runtime", "controller-runtime, apply", "controller-runtime, side by side"
 OURS, OURS_ASYNC, KOPF, CLOUDCOIL = "pysedna", "pysedna, async", "kopf", "cloudcoil"
+CLIENT_GO, OURS_PLAIN = "client-go", "pysedna, informers"
 CONVERGED, CPU, SERVER_CPU = "converged, s", "CPU ms per object", "server's CPU ms per object"
 REQUESTS, RESTART, MEMORY, REPAIR = "requests per object", "restart, s", "peak MB", "repair p50, ms"
 RECONCILES = "reconciles per object"
@@ -46,9 +47,12 @@ The source code of the operators is in `benchmarks/peers`. Every operator has 4 
 election, Events or a rate limit. No operator logs anything about an object that it has reconciled successfully.
 
 - *Converged* is the time from the first reconcile until all Pages are Ready.
+- *CPU* does not include the start of the process.
 - *Requests* are counted by the API server. Lists and watches are not included.
 - *Restart* is the time that a restarted operator needs to check every Page, including the time for its imports.
 - *Repair* is the time from the deletion of a ConfigMap until a watch shows that the operator has re-created it.
+- The rows "pysedna, informers" and "client-go" are the same controller, made of informers, listers and a work queue.
+  The other rows of pysedna use a `Manager`. All rows in Go share one executable, which includes controller-runtime.
 - The row "controller-runtime" uses `CreateOrUpdate`. The row "controller-runtime, apply" uses server-side apply, as
   pysedna does. Only pysedna turns off the API server's check for duplicate keys in the request body
   (`fieldValidation=Ignore`).
@@ -68,7 +72,9 @@ def compare(setting: Setting) -> Table:
     count, programs = setting.size(COUNT), setting.programs
     table = Table("Operators", ABOUT.format(count=count))
     table.caption = f"With the API server on the same machine: {count:,} objects with two children each"
-    table.builds = builds(programs, (GO, GO_APPLY, OURS, OURS_ASYNC, KOPF, CLOUDCOIL))
+    table.builds = builds(programs, (CLIENT_GO, GO_APPLY, GO, OURS_PLAIN, OURS, OURS_ASYNC, KOPF, CLOUDCOIL))
+    for column, most in (CPU, 1.1), (MEMORY, 1.15):
+        table.goals += [Goal(OURS_PLAIN, column, most, GO, median=True), Goal(OURS_PLAIN, column, None, CLIENT_GO)]
     limits = {REQUESTS: 1.0, CONVERGED: None, CPU: None, MEMORY: None, REPAIR: None}
     for row in (OURS, OURS_ASYNC):
         table.goals += [Goal(row, CPU, 0.7 if row == OURS else None, KOPF), Goal(row, RECONCILES, 1.0)]
@@ -164,7 +170,8 @@ def builds(programs: Programs, rows: Iterable[str]) -> dict[str, str]:
     """Return the versions that these rows run with."""
     known = {
         **dict.fromkeys((GO, GO_APPLY, GO_WAVES), f"{version(GO)}, {programs.go.build}"),
-        **dict.fromkeys((OURS, OURS_ASYNC), programs.ours.build),
+        CLIENT_GO: f"{version(CLIENT_GO)}, {programs.go.build}",
+        **dict.fromkeys((OURS, OURS_ASYNC, OURS_PLAIN), programs.ours.build),
         KOPF: f"{version(KOPF)} with kubernetes {version('kubernetes')}, {programs.python_peers.build}",
         CLOUDCOIL: f"{version(CLOUDCOIL)}, {programs.python_peers.build}",
     }
@@ -179,6 +186,8 @@ def command(programs: Programs, row: str, namespace: str) -> list[str | Path]:
         GO: (programs.go, ["operator", namespace]),
         GO_WAVES: (programs.go, ["waves", namespace]),
         GO_APPLY: (programs.go, ["apply", namespace]),
+        CLIENT_GO: (programs.go, ["plain", namespace]),
+        OURS_PLAIN: (programs.ours, [f"{PEERS}/ours_plain.py"]),
         OURS: (programs.ours, [*pysedna, f"{PEERS}/ours.py"]),
         OURS_ASYNC: (programs.ours, [*pysedna, f"{PEERS}/ours_async.py"]),
         KOPF: (programs.python_peers, [*kopf, f"{PEERS}/with_kopf.py"]),

@@ -34,6 +34,8 @@ class Goal:
     """Whether the figure of `base` is subtracted, instead of forming a ratio."""
     strict: bool = False
     """Whether a value that equals the limit misses the goal."""
+    median: bool = False
+    """Whether the limit applies to the median of the rounds, instead of to every round."""
 
     def is_reached(self, value: float) -> bool:
         """Return whether the value of one round is within the limit."""
@@ -123,6 +125,9 @@ class Table:
         limit = f"{above if goal.at_least else below} {goal.limit:,g}"
         if not values:
             return [name, limit, "", "not measured"]
+        if goal.median:
+            verdict = "reached" if goal.is_reached(statistics.median(values)) else "**missed**"
+            return [name, f"median {limit}", _series(values), f"{verdict}: {_median(values)}"]
         reached = sum(map(goal.is_reached, values))
         verdict = {0: "**missed**", len(values): "reached"}.get(reached, f"**{reached} of {len(values)} rounds**")
         return [name, limit, _series(values), verdict]

@@ -45,12 +45,13 @@ TABLES: dict[str, Callable[[Setting], Table]] = {
 }
 WITH_PYTHON_PEERS = {"latency", "operators", "official"}
 WITH_GO = {"latency", "operators", "job", "lists", "memory", "failover"}
-ROUNDS = 3
+# A round of the operators scatters by a fifth, which is more than the margin of their goals.
+ROUNDS = dict.fromkeys(TABLES, 3) | {"operators": 7}
 PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
 CHARTED = ("latency", "operators")
 
 INTRODUCTION = """
-`make bench` generates this page in about 75 minutes, so do not edit the page by hand. The command installs the
+`make bench` generates this page in about 85 minutes, so do not edit the page by hand. The command installs the
 libraries that pysedna is compared with into `~/.cache/pysedna/benchmarks`, and saves the raw figures in
 `build/benchmarks`. To measure only some tables again, pass their names: `make bench BENCH_ARGS="latency lists"`. The
 name of a table is at the start of the last paragraph of its section. The other tables keep their figures and dates.
@@ -61,11 +62,12 @@ table is measured once, and the table shows the median of the rounds. Times vary
 only within one table. MB means MiB.
 
 Most sections also have a table of *goals*, which are limits that we set for pysedna before measuring. A goal counts as
-reached only if it holds in every round. If we have changed a goal since, the text of the section says so.
+reached only if it holds in every round, unless its limit names the median.
+If we have changed a goal since, the text of the section says so.
 [Performance](performance.md#where-go-is-ahead) explains the missed goals that compare pysedna with Go.
 
-The goals for the CPU time of operators are relative to kopf, the most widely used operator library in Python. The
-ratios to the CPU time of the Go operator are shown without a goal.
+The goals for the CPU time of a `Manager` are relative to kopf, the most widely used operator library in Python. The
+goals of a controller without a `Manager` are relative to controller-runtime.
 
 We changed the method of measurement in December 2026: now no operator logs a line for each object or child. Until then,
 pysedna was measured with its default log level, which logs each write, while the other operators logged nothing.
@@ -75,20 +77,20 @@ TRIAL = "**This is a trial, which only checks that everything works. Its figures
 
 @click.command(help=f"{__doc__}\n\nA trial with --quick, --no-peers or fewer rounds leaves docs/ alone.")
 @click.argument("names", nargs=-1, type=click.Choice([*TABLES]))
-@click.option("--rounds", type=click.IntRange(1), default=ROUNDS, show_default=True, help="Turns of each row.")
+@click.option("--rounds", type=click.IntRange(1), show_default="3, or 7 for operators", help="Turns of each row.")
 @click.option("--quick", is_flag=True, help="Only check that everything works: one round, a fiftieth of the objects.")
 @click.option("--peers/--no-peers", default=True, help="Without peers, install nothing and measure only pysedna.")
-def main(names: tuple[str, ...], rounds: int, quick: bool, peers: bool) -> None:
+def main(names: tuple[str, ...], rounds: int | None, quick: bool, peers: bool) -> None:
     """Measure and print the tables."""
     names = names or tuple(TABLES)
     python_peers, go = not WITH_PYTHON_PEERS.isdisjoint(names), not WITH_GO.isdisjoint(names)
     programs = Programs.install(python_peers=python_peers, go=go) if peers else Programs()
-    is_trial = quick or not peers or rounds < ROUNDS
+    is_trial = quick or not peers or (rounds is not None and any(rounds < ROUNDS[name] for name in names))
     results = ROOT / "build" / "benchmarks" / ("trial" if is_trial else "")
     results.mkdir(parents=True, exist_ok=True)
     tables = {}
     for name in names:
-        table = tables[name] = measure(name, programs, rounds=1 if quick else rounds, quick=quick)
+        table = tables[name] = measure(name, programs, rounds=1 if quick else rounds or ROUNDS[name], quick=quick)
         (results / f"{name}.json").write_bytes(msgspec.json.encode(table))
         click.echo(table.markdown() + "\n")
     folder = results if is_trial else ROOT / "docs"

@@ -35,6 +35,13 @@ def test_a_goal_is_reached_only_if_it_holds_in_every_round(goal: Goal, cells: li
     assert last_cells(table) == cells
 
 
+@pytest.mark.parametrize(("limit", "verdict"), [(3, "reached: 3.00"), (2, "**missed**: 3.00")])
+def test_a_goal_for_the_median_ignores_single_rounds(limit: int, verdict: str) -> None:
+    table = Table("Title", "About.", goals=[Goal("ours", "s", limit, median=True)])
+    table.measure({"ours": taking(2, 3, 9)}, rounds=3)
+    assert last_cells(table) == [f"median at most {limit}", "2.00 / 3.00 / 9.00", verdict]
+
+
 def test_a_peer_that_is_not_installed_is_not_measured() -> None:
     table = Table("Title", "About.", goals=[Goal("ours", "s", 1, "theirs")])
     missing = Program(problem="Go is not installed")

@@ -3,6 +3,7 @@
 //	peer operator NAMESPACE   the operator, with CreateOrUpdate
 //	peer waves NAMESPACE      the same, side by side
 //	peer apply NAMESPACE      the operator, with server-side apply
+//	peer plain NAMESPACE      the operator on client-go alone
 //	peer training NAMESPACE   the operator for one job with many pods
 //	peer list NAMESPACE       an informer of pods
 //	peer strip NAMESPACE      the same without managedFields
@@ -34,6 +35,8 @@ func main() {
 		runOperator(namespace, writeSideBySide)
 	case "apply":
 		runOperator(namespace, applyChildren)
+	case "plain":
+		runPlain(namespace)
 	case "training":
 		runTrainer(namespace)
 	case "list":
@@ -45,7 +48,7 @@ func main() {
 		check(err)
 		runDelay(os.Args[2], roundTrip)
 	default:
-		panic("expected operator, waves, apply, training, list, strip or delay, got " + mode)
+		panic("expected operator, waves, apply, plain, training, list, strip or delay, got " + mode)
 	}
 }
 

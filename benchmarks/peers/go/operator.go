@@ -101,8 +101,7 @@ func createOrUpdate(ctx context.Context, c client.Client, page *Page, child chil
 // common, and would send more requests.
 func applyChildren(ctx context.Context, c client.Client, page *Page) error {
 	key, options := client.ObjectKeyFromObject(page), []client.ApplyOption{client.FieldOwner("pages"), client.ForceOwnership}
-	owner := metav1ac.OwnerReference().WithAPIVersion(pageVersion.String()).WithKind("Page").
-		WithName(page.Name).WithUID(page.UID).WithController(true).WithBlockOwnerDeletion(true)
+	owner := ownerReference(page)
 	configMap, secret := &corev1.ConfigMap{}, &corev1.Secret{}
 	if c.Get(ctx, key, configMap) != nil || configMap.Data["index.md"] != files(page)["index.md"] {
 		wanted := corev1ac.ConfigMap(key.Name, key.Namespace).WithOwnerReferences(owner).WithData(files(page))
@@ -114,4 +113,9 @@ func applyChildren(ctx context.Context, c client.Client, page *Page) error {
 		return c.Apply(ctx, corev1ac.Secret(key.Name, key.Namespace).WithOwnerReferences(owner).WithData(secrets(page)), options...)
 	}
 	return nil
+}
+
+func ownerReference(page *Page) *metav1ac.OwnerReferenceApplyConfiguration {
+	return metav1ac.OwnerReference().WithAPIVersion(pageVersion.String()).WithKind("Page").
+		WithName(page.Name).WithUID(page.UID).WithController(true).WithBlockOwnerDeletion(true)
 }
