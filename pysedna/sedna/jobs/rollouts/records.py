@@ -122,9 +122,14 @@ class Repeating(Base, frozen=True, kw_only=True, tag=True):
 
 
 class Outage(Base, frozen=True, kw_only=True):
-    """A time in which a site is online but does not serve. `is_lasting` says that a restart would be over by now."""
+    """A time in which a site is online but does not serve.
+
+    :param spec_hash: the latest template when the outage began. Only a later edit can be meant as a repair.
+    :param is_lasting: a restart would be over by now.
+    """
 
     since: float
+    spec_hash: str = ""
     is_lasting: bool = False
 
 

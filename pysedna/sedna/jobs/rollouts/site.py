@@ -375,8 +375,12 @@ def _known_revisions(site: Site, facts: Facts) -> Iterator[Revision]:
 def _outage(site: Site, facts: Facts, now: float) -> Outage | None:
     if facts.health.state not in ("Starting", "Failing"):
         return None
-    since, was_lasting = (now, False) if site.outage is None else (min(site.outage.since, now), site.outage.is_lasting)
-    return Outage(since=since, is_lasting=was_lasting or now >= since + _restart_seconds(facts))
+    before = site.outage or Outage(since=now)
+    return Outage(
+        since=min(before.since, now),
+        spec_hash=before.spec_hash or ("" if _lacks_model(site, facts) else facts.latest.spec_hash),
+        is_lasting=before.is_lasting or now >= before.since + _restart_seconds(facts),
+    )
 
 
 def _restart_seconds(facts: Facts) -> float:
@@ -394,7 +398,7 @@ def _is_down(site: Site, facts: Facts) -> bool:
     if site.good is None:  # the worker has never served, unless its version is unknown because its record was lost
         may_be_waiting = site.version is None and bool(models_hash(site.target or ""))
     else:
-        may_be_waiting = facts.is_halted or facts.is_model_paused or _has_fetched(site, facts.latest, facts)
+        may_be_waiting = facts.is_halted or facts.is_model_paused or site.outage.spec_hash == facts.latest.spec_hash
     return site.outage.is_lasting or not may_be_waiting
 
 

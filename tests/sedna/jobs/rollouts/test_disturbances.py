@@ -308,3 +308,12 @@ def test_a_restart_does_not_let_a_waiting_site_pass_the_wave_but_a_lasting_outag
     for expected in (["edge-0"], ["edge-0", "edge-1"]):
         fleet.pass_time(25)
         assert sorted(node for node, pod in fleet.workers().items() if "store/hang" in str(pod)) == expected
+
+
+def test_a_restart_during_the_download_does_not_let_a_site_pass_the_wave(fleet: Fleet) -> None:
+    fleet.ship("expired")
+    fleet.pass_time(5)
+    set_ready(fleet, 2, pod=False, containers=False)
+    fleet.gone.clear()
+    fleet.until(lambda: models(fleet)[:2] == ["expired"] * 2)
+    assert "store/v1" in str(fleet.workers()["edge-2"])
