@@ -89,6 +89,12 @@ def test_a_paused_model_starts_no_downloads(fleet: Fleet) -> None:
     assert (fleet.rollout(), "-download-" in str(fleet.manager.client.writes)) == ("0/3 Running", False)
 
 
+def test_routine_download_pods_cause_no_events(fleet: Fleet) -> None:
+    fleet.ship("v2")
+    fleet.until(lambda: models(fleet) == ["v2"] * 3)
+    assert [event for event in fleet.recorder.events if "download" in event.message] == []
+
+
 def test_a_halt_is_one_event_and_shows_that_the_sites_serve(halted: Fleet) -> None:
     routine = ("RolloutHalted", "Downloading", "WaitingForWave")
     assert [event.kind for event in halted.recorder.events if event.reason in routine] == ["Model"]
