@@ -114,6 +114,7 @@ def test_a_broken_site_takes_no_place_and_its_failure_halts_nothing(fleet: Fleet
 def test_a_new_model_repairs_sites_that_are_all_broken(fleet: Fleet) -> None:
     for index in range(3):
         crash(fleet, index)
+    fleet.pass_time(1)
     fleet.ship("v2")
     fleet.pass_time(5)
     assert models(fleet) == ["v2"] * 3
