@@ -11,7 +11,7 @@ from workqueue import WorkQueue
 
 
 def follow_pods(client: Client) -> None:
-    queue: WorkQueue[ObjectKey] = WorkQueue("pods")  # merges equal keys that wait
+    queue: WorkQueue[ObjectKey] = WorkQueue("pods")  # a key that is already queued is not added twice
     with SharedInformerFactory(client) as factory:
         pods = factory.informer("v1", "Pod")
         pods.add_event_handler(on_event=lambda event: queue.add(event.object.key))
