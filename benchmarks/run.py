@@ -45,7 +45,7 @@ TABLES: dict[str, Callable[[Setting], Table]] = {
 }
 WITH_PYTHON_PEERS = {"latency", "operators", "official"}
 WITH_GO = {"latency", "operators", "job", "lists", "memory", "failover"}
-# A round of the operators scatters by a fifth, which is more than the margin of their goals.
+# An operator's CPU time varies by 20% between rounds, so that table needs more rounds for a stable median.
 ROUNDS = dict.fromkeys(TABLES, 3) | {"operators": 7}
 PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
 CHARTED = ("latency", "operators")

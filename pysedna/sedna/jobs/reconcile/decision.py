@@ -76,7 +76,7 @@ def decide(stored: JobSnapshot, choice: Choice, lifecycle: Lifecycle) -> Decisio
 
 
 def _with_orphans(desired: desired_children.ByName, live: Mapping[str, Object]) -> desired_children.ByName:
-    """Return the desired children and the orphans.
+    """Return `desired` together with the children in `live` that have no owner.
 
     `apply_children` never deletes an orphan. So one reconcile takes an outdated orphan back, and the next deletes it.
     """

@@ -90,7 +90,7 @@ class Observer(Generic[S]):
         return replace(snapshot, spec_problem=forbidden or self._kind.check(job) or check(job, snapshot.workloads))
 
     def _with_past(self, job: Job[S], context: Context) -> Job[S]:
-        """Return the job with what its children and records remember from before a restore."""
+        """Fill in `Job.earlier_uids` and `Job.deployed`, which a restored job needs to keep its workers."""
         kinds = dict.fromkeys((SERVICE, POD, self._lifecycle.workload_kind))
         uids = labels.earlier_uids(job, chain.from_iterable(map(context.children, kinds)))
         deployed = None if self._sites is None else self._sites.last_deployed(job.object, context)

@@ -122,7 +122,7 @@ class Repeating(Base, frozen=True, kw_only=True, tag=True):
 
 
 class Outage(Base, frozen=True, kw_only=True):
-    """A time in which a site is online but does not serve.
+    """A period during which a site's node is online, but the site's worker is not ready.
 
     :param spec_hash: the latest template when the outage began. Only a later edit can be meant as a repair.
     :param is_lasting: a restart would be over by now.
