@@ -75,7 +75,7 @@ class Fleet:
         for other in self.names:
             if self.sites[other].version == OLD and self.sites[other].failure is None:
                 self.put(other, "RolloutHalted", download=pod_of(other, "model-download", phase="Succeeded"))
-        failure = Failure(spec_hash="new", cause=CRASH, ticket=TICKET, rollback_cause=rollback_cause)
+        failure = Failure(spec_hash="new", cause=CRASH, suspect="Model", ticket=TICKET, rollback_cause=rollback_cause)
         if rollback_cause:
             self.put(name, "RollbackFailed", container=CRASHING, failure=failure, state="Failing")
         else:

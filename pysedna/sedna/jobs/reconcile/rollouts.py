@@ -155,15 +155,17 @@ class _SiteView:
         self._spec = given if given.kind == snapshot.workload_kind else as_deployment
         self._deployment = observed.of(DEPLOYMENT).get(given.name)
         self._live = worker_health.live_hash(self._spec, snapshot)
-        self._name = record_name(job.object, "-".join(given.slot))
+        self._name = record_name(job.object, "-".join(given.slot), observed.records)
         self._stored = observed.records.get(self._name)
         self._saved, dropped = self._if_allowed(read_template(self._stored), "the template that last worked")
         deployed = None if self._deployment is None else self._deployment.to_dict()["spec"]["template"]
         self._deployed, unsaved = self._if_allowed(deployed, f"the template of Deployment {given.name}")
         self._rollout = observed.rollouts.get(worker.model)
-        site = read_site(self._stored) or self._new_site()
-        if site.namespace != job.namespace:
-            self._saved, dropped, site = None, None, msgspec.structs.replace(site, namespace=job.namespace)
+        if (site := read_site(self._stored)) is None:
+            self._saved, dropped, site = None, None, self._new_site()
+        if site.namespace not in ("", job.namespace):
+            self._saved, dropped = None, None
+        site = msgspec.structs.replace(site, namespace=job.namespace)
         if is_renumbered:
             self._live, self._saved, site = None, None, msgspec.structs.replace(site, stage=Settled(), failure=None)
         good = site.good if self._saved is not None else None

@@ -11,7 +11,7 @@ fails if the writer has not seen the previous change. Times are Unix times on th
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any, Literal, TypeVar
 
 import msgspec
@@ -143,7 +143,7 @@ class Failure(Base, frozen=True, kw_only=True):
 
     spec_hash: str
     cause: str
-    suspect: Suspect = "Model"
+    suspect: Suspect = "both"
     ticket: Ticket | None = None
     attempt: str = ""
     rollback_cause: str = ""
@@ -253,17 +253,21 @@ class Rollout(Base, frozen=True, kw_only=True):
         return site.name in self.skipped and ticket.attempt != self.attempt
 
 
-def record_name(owner: Object, part: str) -> str:
-    """Return the name of a record. The name does not depend on the owner's UID, so a restored owner finds its records.
+def record_name(owner: Object, part: str, existing: Collection[str] = ()) -> str:
+    """Return the name of a record. A new name does not depend on the owner's UID, so a restored owner finds the record.
 
     :param part: the worker's type and index, or "rollout".
+    :param existing: the names of the owner's records. Tickets refer to these names, so a record keeps its name even if
+        another release of the manager has chosen another suffix.
     """
-    return f"{owner.name[:150].rstrip('.-')}-{part}-{spec_hash([owner.kind, owner.name])[:8]}"
+    prefix = f"{owner.name[:150].rstrip('.-')}-{part}-"
+    new = prefix + spec_hash([owner.kind, owner.name])[:8]
+    return new if new in existing else min((name for name in existing if name.startswith(prefix)), default=new)
 
 
-def rollout_name(model: Object) -> str:
-    """Return the name of a Model's record."""
-    return record_name(model, "rollout")
+def rollout_name(model: Object, existing: Collection[str] = ()) -> str:
+    """Return the name of a Model's record. See `record_name`."""
+    return record_name(model, "rollout", existing)
 
 
 def read_site(stored: Object | None) -> Site | None:

@@ -152,7 +152,7 @@ def _first(version: Version, sites: Sites, now: float) -> Rollout:
     version, the attempt of that failure goes on, so that a halt stays a halt.
     """
     failures = filter(None, (_failure_in_wave(site, version) for site in sites.values()))
-    attempt = next((each.attempt for each in failures if each.attempt), _next_attempt(None, now))
+    attempt = next((each.attempt or each.ticket.attempt for each in failures if each.ticket), _next_attempt(None, now))
     return Rollout(version=version, attempt=attempt, since=now)
 
 

@@ -8,7 +8,9 @@ from typing import Any
 import pytest
 
 from informers import Object
+from pysedna.sedna.jobs.rollouts.records import STATE
 from pysedna.sedna.status.observe import job_of
+from pysedna.sedna.status.sites import rollouts_of
 from tests.sedna.jobs import world
 from tests.sedna.jobs.federated_scene import NAMES, FederatedScene
 from tests.sedna.jobs.rollouts.fleet import REVISION, Fleet, models
@@ -54,6 +56,53 @@ def test_a_restored_halt_stays_a_halt(edit: str, children: list[world.Kind]) -> 
             fleet.manager.run_due(within=1)
     fleet.until(lambda: "crash" in str(fleet.workers()), 100, must_happen=False)
     assert (models(fleet), fleet.rollout()) == (["v1"] * 2, "0/2 Halted")
+
+
+def upgrade(fleet: Fleet, *, drop_ticket: bool = False) -> None:
+    """Restart the manager with records that have other names and fewer fields, as another release would leave them."""
+    for stored in fleet.cluster.all(REVISION):
+        metadata = {name: stored["metadata"][name] for name in ("namespace", "labels", "ownerReferences")}
+        name, annotations = stored["metadata"]["name"], stored["metadata"]["annotations"]
+        state = {
+            key: value for key, value in json.loads(annotations[STATE]).items() if key not in ("namespace", "stage")
+        }
+        if failure := state.get("failure"):
+            state["failure"] = {key: failure[key] for key in ("specHash", "cause")}
+            state["failure"]["ticket"] = None if drop_ticket else failure["ticket"]
+        if state.get("halt"):
+            state["halt"] = "unreadable"
+        metadata |= {"name": f"{name[:-8]}00000000", "annotations": {**annotations, STATE: json.dumps(state)}}
+        fleet.cluster.delete(REVISION, name)
+        fleet.cluster.create({**stored, "metadata": metadata})
+    fleet.manager.restart()
+
+
+def test_an_upgrade_of_the_manager_at_a_halt_restarts_no_worker(halted: Fleet) -> None:
+    before = halted.workers()
+    upgrade(halted)
+    halted.pass_time(40)
+    assert (halted.workers(), halted.rollout()) == (before, "0/3 Halted")
+    revisions, all_models = ([*map(Object.from_dict, halted.cluster.all(kind))] for kind in (REVISION, world.MODEL))
+    assert [each.model for each in rollouts_of(revisions, all_models) if each.halt] == ["little"]
+
+
+def test_an_upgrade_of_the_manager_does_not_repeat_the_failed_edit_of_a_service() -> None:
+    fleet = Fleet(1)
+    fleet.edit_site(0, image="crash:1")
+    fleet.pass_time(40)
+    before = fleet.workers()
+    upgrade(fleet, drop_ticket=True)
+    fleet.pass_time(40)
+    assert fleet.workers() == before
+
+
+def test_a_site_can_go_back_after_an_upgrade_of_the_manager_during_its_trial() -> None:
+    fleet = Fleet(1)
+    fleet.ship("crash")
+    fleet.until(lambda: "crash" in str(fleet.workers()))
+    upgrade(fleet)
+    fleet.pass_time(60)
+    assert models(fleet) == ["v1"]
 
 
 def test_a_service_does_not_take_workers_that_were_made_for_another_namespace() -> None:
