@@ -24,7 +24,7 @@ import reprlib
 from collections import abc
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from types import CoroutineType, NoneType, UnionType
+from types import CoroutineType, FunctionType, NoneType, UnionType
 from typing import Annotated, Any, Literal, TypeVar, Union, Unpack, cast, get_args, get_origin, get_type_hints
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -274,7 +274,7 @@ def _is_factory(function: Any, result: Any) -> bool:
     if not inspect.isfunction(function) or result in (Any, object) or _may_return(result, [abc.Callable]):
         return False
     try:
-        returned = _evaluate(inspect.signature(function).return_annotation, function)
+        returned = _evaluate(function.__annotations__.get("return"), function)
     except Exception:  # noqa: BLE001 - the user's annotation may be impossible to evaluate at run time
         return False
     return get_origin(returned) is abc.Callable
@@ -317,6 +317,8 @@ def _can_call(function: Any, count: int | None, keywords: Iterable[str], result:
     """
     if not callable(function):
         return False
+    if count is not None and _obviously_takes(function, count, keywords):
+        return True
     for code in (function, type(function).__call__):
         if inspect.iscoroutinefunction(code) and not _may_return(result, _ASYNC_RESULTS):
             return False
@@ -335,6 +337,27 @@ def _can_call(function: Any, count: int | None, keywords: Iterable[str], result:
     except TypeError:
         return False
     return True
+
+
+def _obviously_takes(function: Any, count: int, keywords: Iterable[str]) -> bool:
+    """Return True if `function` is an ordinary function or method that takes these arguments, and False if in doubt.
+
+    Building a `Manager` checks hundreds of functions, and `assert_converges` builds a `Manager` for each run. Reading
+    the code object is much faster than `inspect.signature`.
+    """
+    if inspect.ismethod(function):
+        function, count = function.__func__, count + 1
+    # Attributes such as `__signature__` can override what the code object says.
+    if type(function) is not FunctionType or vars(function).keys() - {"__wrapped__"}:
+        return False
+    code = function.__code__
+    keyword_only = set(code.co_varnames[code.co_argcount :][: code.co_kwonlyargcount])
+    return (
+        not code.co_flags & (inspect.CO_COROUTINE | inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR)
+        and code.co_argcount - len(function.__defaults__ or ()) <= count
+        and (count <= code.co_argcount or bool(code.co_flags & inspect.CO_VARARGS))
+        and keyword_only.difference(function.__kwdefaults__ or ()) <= set(keywords) <= keyword_only
+    )
 
 
 def _may_return(result: Any, classes: Sequence[object]) -> bool:

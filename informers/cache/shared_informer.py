@@ -151,7 +151,7 @@ class SharedInformer:
             reflector_config=reflector_config,
             request_timeout=request_timeout,
             clock=self._clock,
-            random=self._random,
+            random=random,
             on_arrival=compress,
         )
         self._set_sources(sources)

@@ -1,6 +1,7 @@
 """`checked` accepts what an annotation allows, and refuses what would go wrong later or in silence."""
 
 import functools
+import itertools
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
@@ -124,3 +125,18 @@ def test_a_coroutine_behind_a_lambda_is_reported_when_it_is_returned() -> None:
     assert not_coroutine(5, "on_add") == 5
     with pytest.raises(TypeError, match="on_add: returned a coroutine of coroutine, which would never run"):
         not_coroutine(coroutine(1), "on_add")
+
+
+@pytest.mark.parametrize("count", range(4))
+def test_a_callback_is_accepted_exactly_if_python_can_call_it(count: int) -> None:
+    rule = rule_for(Callable[[int] * count, object])
+    for parts in itertools.product(["", "a", "a, /"], ["", "b", "b=0"], ["", "*c", "*, d", "*c, d=0"], ["", "**e"]):
+        function = eval(f"lambda {', '.join(filter(None, parts))}: None")
+        takes_self = function.__code__.co_argcount > 0
+        for callback in [function, function.__get__(object())] if takes_self else [function]:
+            try:
+                callback(*range(count))
+            except TypeError:
+                assert not rule.accepts(callback), parts
+            else:
+                assert rule.accepts(callback), parts
