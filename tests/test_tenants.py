@@ -80,7 +80,8 @@ class Scene(world.Cluster):
         return self.within("ns", kind)
 
     def within(self, namespace: str, *kinds: world.Kind) -> list[Json]:
-        return [obj.to_dict() for kind in kinds for obj in self.api.stored(*kind) if obj.namespace == namespace]
+        found = (obj for kind in kinds for obj in world.Cluster.all(self, kind))
+        return [obj for obj in found if obj["metadata"]["namespace"] == namespace]
 
     def collect(self) -> bool:
         return False  # the garbage collector would delete the copies that have an owner reference

@@ -14,12 +14,14 @@ import math
 import threading
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import partial
 from types import SimpleNamespace
 from typing import Any, cast
 from unittest import mock
+
+import msgspec
 
 from informers import Client, Object, ObjectKey, ResourceInfo, SharedInformerFactory
 from informers.errors import InformersError, KindNotFoundError
@@ -87,6 +89,7 @@ class Cluster:
         self.api = FakeClient(kinds=[*definitions, *kinds], now=lambda: self.time)
         self.server = backend_of(self.api)
         self.versions: defaultdict[str, list[int]] = defaultdict(list)  # the resource version of each change, by kind
+        self._lists: dict[Kind, tuple[int, bytes]] = {}
         graph = ObjectGraph(self.server.registry)
         self._collector = GarbageCollector(self.api, graph, FakeClock())
         self.server.listeners += [graph.on_commit, self._on_commit]
@@ -95,7 +98,11 @@ class Cluster:
         self.versions[event.stored.object["kind"]].append(event.version)
 
     def all(self, kind: Kind) -> list[dict[str, Any]]:
-        return [obj.to_dict() for obj in self.api.stored(*kind)]
+        """Return copies of all objects of a kind. Most calls find no change, so the encoded list is kept."""
+        changes = len(self.versions[kind[1]])
+        if kind not in self._lists or self._lists[kind][0] != changes:
+            self._lists[kind] = changes, msgspec.json.encode([obj.to_dict() for obj in self.api.stored(*kind)])
+        return msgspec.json.decode(self._lists[kind][1])
 
     def find(self, kind: Kind, name: str) -> dict[str, Any] | None:
         found = self.api.stored(*kind, ObjectKey(NAMESPACE, name))
@@ -294,7 +301,6 @@ class HandManager:
         if self.running is not None or not self.queue:
             return False
         name, key = list(self.queue)[index % len(self.queue)]
-        self.clock.advance(max(0.0, self.queue.pop((name, key)) - self.clock.now()))
         self.running = Turn(lambda: self._reconcile(name, key))
         self.running.begin()
         self._after_step()
@@ -325,9 +331,8 @@ class HandManager:
             pass
         due = [item for item, time in self.queue.items() if time <= self.clock.now() + within]
         for item in due:
-            self.begin(list(self.queue).index(item))
-            while self.step():
-                pass
+            with suppress(process.Crash):
+                self._reconcile(*item)
         return bool(due)
 
     def run_next(self) -> bool:
@@ -355,6 +360,7 @@ class HandManager:
             raise fault
 
     def _reconcile(self, name: str, key: ObjectKey) -> None:
+        self.clock.advance(max(0.0, self.queue.pop((name, key)) - self.clock.now()))
         self.reconciles += 1
         outcome = self._reconcilers[name](key)
         if isinstance(outcome, Exception) and not isinstance(outcome, Cancelled):
