@@ -40,12 +40,18 @@ def test_the_first_wave_is_one_site_and_the_later_waves_keep_the_limit() -> None
     assert ([*waves.values()], fleet.fewest, fleet.rollout()) == ([1, 2, 2], 3, "5/5 Complete")
     assert (fleet.condition("RolledOut")["status"], fleet.condition("RolledOut")["observedGeneration"]) == ("True", 2)
     assert len(fleet.cluster.all(world.POD)) == 10, "no download pod is left"
+    assert not [event for event in fleet.recorder.events if "download" in event.message], "routine causes no Events"
 
 
 def test_a_crashing_model_stops_one_site_for_a_while_and_halts(halted: Fleet) -> None:
     assert (models(halted), halted.fewest, halted.rollout()) == (["v1"] * 3, 2, "0/3 Halted")
     assert [halted.site(index)["reason"] for index in range(3)] == ["RolledBack", "RolloutHalted", "RolloutHalted"]
     assert [halted.site(index)["active"] for index in range(3)] == [2, 2, 2]
+    assert halted.status(world.MODEL, "little")["rollout"]["servingSites"] == 3
+    reasons = ("RolloutHalted", "Downloading", "WaitingForWave")
+    assert [event.kind for event in halted.recorder.events if event.reason in reasons] == ["Model"], (
+        "a halt is one Event"
+    )
     ready = halted.condition("Ready")
     assert (ready["status"], ready["reason"]) == ("False", "RolloutHalted")
     assert all(
@@ -87,18 +93,6 @@ def test_a_paused_model_starts_no_downloads(fleet: Fleet) -> None:
     fleet.pass_time(60)
     assert {fleet.site(index)["reason"] for index in range(3)} == {"WaitingForWave"}
     assert (fleet.rollout(), "-download-" in str(fleet.manager.client.writes)) == ("0/3 Running", False)
-
-
-def test_routine_download_pods_cause_no_events(fleet: Fleet) -> None:
-    fleet.ship("v2")
-    fleet.until(lambda: models(fleet) == ["v2"] * 3)
-    assert [event for event in fleet.recorder.events if "download" in event.message] == []
-
-
-def test_a_halt_is_one_event_and_shows_that_the_sites_serve(halted: Fleet) -> None:
-    routine = ("RolloutHalted", "Downloading", "WaitingForWave")
-    assert [event.kind for event in halted.recorder.events if event.reason in routine] == ["Model"]
-    assert halted.status(world.MODEL, "little")["rollout"]["servingSites"] == 3
 
 
 @pytest.mark.parametrize(("url", "advice"), [("v1", ", or retry"), ("v2", " or the Model")])
@@ -161,10 +155,12 @@ def test_one_command_retries_or_skips(
     assert models(fleet) == ["v3"] * 3, "a site is skipped only in one rollout"
 
 
-def test_a_skipped_site_says_so_and_can_be_included_again(halted_at_second_site: Fleet) -> None:
+def test_a_skipped_site_keeps_the_old_model_despite_an_edit_until_it_is_included(halted_at_second_site: Fleet) -> None:
     fleet = halted_at_second_site
     fleet.run_command("skip")
+    fleet.edit_site(1, image="worker:2")
     fleet.pass_time(60)
+    assert (models(fleet), fleet.fewest, "worker:2" in str(fleet.workers())) == (["v2", "v1", "v2"], 2, True)
     assert fleet.site(1)["reason"] == "Skipped"
     fleet.run_command("resume")
     fleet.until(lambda: fleet.rollout() == "3/3 Complete")
@@ -178,11 +174,3 @@ def test_a_retry_counts_only_once(halted: Fleet) -> None:
     halted.manager.restart()
     halted.pass_time(700)
     assert (halted.fewest, halted.rollout()) == (3, "0/3 Halted")
-
-
-def test_an_edit_of_a_skipped_site_keeps_the_old_model(halted_at_second_site: Fleet) -> None:
-    fleet = halted_at_second_site
-    fleet.run_command("skip")
-    fleet.edit_site(1, image="worker:2")
-    fleet.pass_time(60)
-    assert (models(fleet), fleet.fewest, "worker:2" in str(fleet.workers())) == (["v2", "v1", "v2"], 2, True)
