@@ -164,9 +164,8 @@ def test_an_unknown_controller_is_refused_with_the_available_names() -> None:
     ],
 )
 def test_an_invalid_option_is_a_usage_error_that_names_it(option: str, value: str) -> None:
-    result = run("manager", option, value)
-    assert result.returncode == 2
-    assert "Traceback" not in result.stderr
+    result = CliRunner().invoke(cli, ["manager", option, value])
+    assert result.exit_code == 2
     assert option in result.stderr
 
 

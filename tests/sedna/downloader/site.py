@@ -51,6 +51,7 @@ class Site:
         monkeypatch.setattr(transfer, "RETRY_SECONDS", 0)
         for name in filter(SETTINGS.fullmatch, list(os.environ)):
             monkeypatch.delenv(name)
+        monkeypatch.setenv("SSL_CERT_DIR", str(folder))  # loading the system's authorities takes longer than a download
 
     def arguments(self, pod: str, url: str, *options: str, container: int = 0) -> list[str]:
         directories = (self.cache, self.pods / pod, self.pods / f"{pod}.{container}")
