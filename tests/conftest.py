@@ -52,13 +52,16 @@ def pytest_configure() -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
-    """Keep the garbage collector from scanning modules and collected tests, which live until the end anyway."""
+    """Keep the garbage collector from scanning modules and collected tests, which live until the end anyway.
+
+    Afterwards the collector runs rarely, because with Python's defaults it took almost a tenth of the tests' CPU time.
+    """
     gc.disable()
     try:
         return (yield)
     finally:
-        gc.collect()
         gc.freeze()
+        gc.set_threshold(50_000, 10, 10)
         gc.enable()
 
 
@@ -69,9 +72,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             items[:] = [item for item in items if item.get_closest_marker(marker) is None]
 
 
-def pytest_xdist_auto_num_workers() -> int:
-    """`-n auto`: more workers than CPUs, as many tests wait."""
-    return len(os.sched_getaffinity(0)) + 2
+def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
+    """`-n auto`: more workers than CPUs, because tests wait. The fast tests wait less than the others."""
+    return len(os.sched_getaffinity(0)) + (1 if "not slow" in config.option.markexpr else 2)
 
 
 @pytest.hookimpl(tryfirst=True)
