@@ -269,7 +269,8 @@ def _notice_template(site: Site, facts: Facts) -> Site:
     is_endless = not facts.can_save and facts.health.startup == "ready"  # each trial would be followed by another
     if is_endless or (judged is not None and judged.spec_hash == live):
         return replace(site, version=version)
-    return _begin(site, Revision(spec_hash=live, version=version), None)
+    held = None if _new_ticket(site, facts) else facts.ticket  # the rollout still counts this place as taken
+    return _begin(site, Revision(spec_hash=live, version=version), held)
 
 
 def _judge_trial(site: Site, trial: OnTrial, facts: Facts, now: float) -> Site:

@@ -60,7 +60,7 @@ def decide(
     :param now: the Unix time.
     """
     if rollout is None:
-        rollout = _first(version, sites, now)
+        rollout = _first(version, sites, "" if resume is None else resume.attempt, now)
     elif rollout.version != version:
         rollout = _start(rollout, version, now)
     elif resume is not None and resume.attempt == rollout.attempt:
@@ -132,9 +132,11 @@ def read_resume(annotations: Mapping[str, str], rollout: Rollout | None, sites: 
         expected = "the rollout's ID, optionally followed by ',skip=SERVICE' (pysedna status shows the command)"
         return Problem(INVALID_ANNOTATION, f"annotation {RESUME}: expected {expected}, got {text[:80]!r}")
     attempt, *skip = text.split(",skip=")
-    if rollout is not None and rollout.halt is not None and attempt not in (rollout.attempt, rollout.resumed):
+    if rollout is None:
+        return Resume(attempt)
+    if rollout.halt is not None and attempt not in (rollout.attempt, rollout.resumed):
         return Problem(INVALID_ANNOTATION, f"annotation {RESUME}: expected the ID {rollout.attempt}, got {attempt!r}")
-    if rollout is None or attempt != rollout.attempt:
+    if attempt != rollout.attempt:
         return None
     known = {*rollout.skipped, *(site.name for site in sites.values())} | (
         {rollout.halt.site} if rollout.halt else set()
@@ -145,15 +147,18 @@ def read_resume(annotations: Mapping[str, str], rollout: Rollout | None, sites: 
     return Resume(attempt, tuple(skip))
 
 
-def _first(version: Version, sites: Sites, now: float) -> Rollout:
+def _first(version: Version, sites: Sites, resumed: str, now: float) -> Rollout:
     """Return the rollout of a Model that has no record.
 
     The Model may have been deleted and created again in the middle of a rollout. If a site has failed with the same
     version, the attempt of that failure goes on, so that a halt stays a halt.
+
+    :param resumed: the attempt that the Model's annotation resumes. A failure in another attempt takes precedence.
     """
     failures = filter(None, (_failure_in_wave(site, version) for site in sites.values()))
-    attempt = next((each.attempt or each.ticket.attempt for each in failures if each.ticket), _next_attempt(None, now))
-    return Rollout(version=version, attempt=attempt, since=now)
+    attempts = (each.attempt or each.ticket.attempt for each in failures if each.ticket)
+    attempt = min(attempts, key=lambda each: each == resumed, default=_next_attempt(None, now))
+    return Rollout(version=version, attempt=attempt, resumed=resumed, since=now)
 
 
 def _most_served(sites: Sites, other_than: Version) -> Version | None:
@@ -202,7 +207,8 @@ def _tickets_out(rollout: Rollout, sites: Sites) -> dict[str, Ticket]:
     """Return the tickets that sites use, or have yet to answer. A site may have its ticket from a lost record."""
     in_use = {name: site.ticket for name, site in sites.items() if site.ticket is not None}
     issued = {name: ticket for name, ticket in rollout.tickets.items() if name in sites}
-    out = in_use | {name: ticket for name, ticket in issued.items() if sites[name].answered < ticket.number}
+    unread = {name for name in issued if not sites[name].namespace}  # written by a release that stores no stage
+    out = in_use | {name: each for name, each in issued.items() if sites[name].answered < each.number or name in unread}
     return {name: ticket for name, ticket in out.items() if not rollout.has_revoked(sites[name], ticket)}
 
 

@@ -105,7 +105,7 @@ class Fleet(RuleBasedStateMachine):
     @rule()
     def create_service(self) -> None:
         name = f"site-{len(self.nodes)}"
-        self.nodes[name] = Node([Site(kind="Service", name=name, worker="edge", model="model")])
+        self.nodes[name] = Node([Site(kind="Service", name=name, worker="edge", namespace="ns", model="model")])
 
     @rule(skip=st.none() | SITES)
     def resume(self, skip: int | None) -> None:

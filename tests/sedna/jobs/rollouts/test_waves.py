@@ -174,3 +174,12 @@ def test_a_retry_counts_only_once(halted: Fleet) -> None:
     halted.manager.restart()
     halted.pass_time(700)
     assert (halted.fewest, halted.rollout()) == (3, "0/3 Halted")
+
+
+def test_the_failed_edit_of_a_site_that_was_down_is_reported_and_not_repeated() -> None:
+    fleet = Fleet(2)
+    crash(fleet, 0)
+    fleet.pass_time(40)
+    fleet.edit_site(0, image="crash:1")
+    fleet.pass_time(100)
+    assert fleet.condition("RolledOut")["message"] == "1 of 2 sites are up to date, 2 serving; rolled back: site-0"
