@@ -243,7 +243,7 @@ class ElectorCore:
         self.expire(now)
         if self.term is None or self._gone:
             return None
-        return self._renewal(self.term, self.term.record, wall)
+        return self._renewal(self.term.record, wall)
 
     def on_read(self, record: Record | None, now: float, wall: int) -> Write | None:
         """Process the result of a read. Returns the write to send now, if any.
@@ -340,11 +340,11 @@ class ElectorCore:
     def _as_leader(self, term: Term, record: Record | None, now: float, wall: int) -> Write | None:
         if record is None:  # the lock was deleted; re-create it in the same term, so that the leader can continue
             ours = replace(term.record, origin=None)
-            return replace(self._renewal(term, ours, wall), replaces=None)
+            return replace(self._renewal(ours, wall), replaces=None)
         if not self._still_ours(term, record):
             return None
         self._confirm(record, now)
-        return self._renewal(term, term.record, wall)
+        return self._renewal(term.record, wall)
 
     def _still_ours(self, term: Term, record: Record) -> bool:
         """Return whether `record` was written by this leader during `term`. If it was not, stop leading."""
@@ -417,12 +417,11 @@ class ElectorCore:
         stamp = self._stamp(wall)
         return Record(self.identity, lease_duration, acquire_time=stamp, renew_time=stamp, transitions=transitions)
 
-    def _renewal(self, term: Term, record: Record, wall: int) -> Write:
+    def _renewal(self, record: Record, wall: int) -> Write:
         ours = replace(
             record,
             lease_duration=self.config.stored_duration,
             renew_time=self._stamp(wall),
-            transitions=term.number,
             version=_NO_VERSION,
         )
         return Write(ours, record.version, acquires=False)

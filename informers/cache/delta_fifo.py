@@ -349,7 +349,7 @@ class DeltaFIFO:
         return result
 
     def _prepare(self, change: Delta) -> Delta | None:
-        if self._transform is None or change.type is DeltaType.SYNC or isinstance(change.object, Tombstone):
+        if change.type is DeltaType.SYNC or isinstance(change.object, Tombstone):
             return change
         try:
             return Delta(change.type, self._transform_object(change.object))

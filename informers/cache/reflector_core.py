@@ -219,7 +219,7 @@ class ReflectorCore:
 
         Until the step is finished, further calls return the same kind of step.
         """
-        self.opened_at = None
+        self.opened_at, self._collecting = None, False
         if self._wait_until is not None:
             if now >= self._wait_until and self.failure and self.failure.kind is FailureKind.REFUSED:
                 self._wait_until = now + self._outage.take_turn(now, self._refused_pause())
@@ -315,7 +315,6 @@ class ReflectorCore:
         self.failure = None
         self._snapshot_at = self._last_activity = self._checked_at = now
         self._ended_on_time = False
-        self._continue = None
         self._unavailable = self._unpaged = self._list_once = self._missing = False
 
     def _reject_stale(self, now: float, version: str) -> None:
@@ -540,7 +539,6 @@ class ReflectorCore:
             self._pause(now, self.failure)
 
     def _list_instead(self, failure: Failure | None) -> None:
-        self._collecting = False
         self._list_once = True
         self.phase = Phase.LISTING
         self.failure = failure
@@ -595,12 +593,10 @@ class ReflectorCore:
         else:
             self._on_watch_error(now, failure, established)
         self.opened_at = None
-        self._collecting = False
 
     def on_sink_error(self, now: float, error: BaseException) -> None:
         """Report that the sink raised an exception for a valid response. The next steps are a wait and a new list."""
         self.opened_at = None
-        self._collecting = False
         self._relist(now, Failure(FailureKind.OTHER, describe_exception(error)))
 
     def _on_list_error(self, now: float, failure: Failure, requested: RequestList) -> None:
@@ -624,7 +620,6 @@ class ReflectorCore:
         if kind is FailureKind.UNSUPPORTED:
             # Many healthy servers cannot stream a list through a watch, so this rejection does not count as a failure.
             self.watch_list = False
-            self._list_instead(self.failure)
         elif kind in (FailureKind.EXPIRED, FailureKind.TOO_LARGE) and requested.resource_version != _CONSISTENT:
             self._unavailable = True
             self._pause_for(now, failure, failure.retry_after or 0.0)
