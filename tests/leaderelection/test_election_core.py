@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from leaderelection.config import Config
-from leaderelection.core import ElectorCore, FencingToken, Record, Version, Write
+from leaderelection.core import ElectorCore, FencingToken, Patch, Record, Version, Write, version_number
 
 CONFIG = Config(15, 10, 2)
 WALL = 1_700_000_000_000_000
@@ -514,3 +514,80 @@ def test_a_candidate_waits_one_retry_period_plus_jitter() -> None:
     assert me.candidate_delay(0.0) == 2
     assert me.candidate_delay(0.5) == pytest.approx(3.2)
     assert me.candidate_delay(0.999999) == pytest.approx(4.4, abs=1e-4)
+
+
+# -- late responses, and the values in a lock
+
+
+def test_a_read_that_ends_after_the_deadline_does_not_revive_the_term() -> None:
+    me = core()
+    assert me.loss == ""
+    lead(me)
+    renewal = me.begin(9, WALL)
+    assert renewal is not None
+    me.on_write(renewal, 9)  # the write succeeds, but its response is lost
+    assert me.on_read(stored(renewal, 11), 10, WALL) is None
+    assert (me.leads(10), me.loss) == (False, "the lease was not renewed within 10 s")
+
+
+def test_an_attempt_at_the_deadline_renews_nothing_and_the_next_term_forgets_the_loss() -> None:
+    me = core()
+    record = lead(me)
+    assert me.begin(10, WALL) is None
+    me.campaign()
+    lead(me, 11, record=record, version=11)
+    assert me.loss == ""
+
+
+@pytest.mark.parametrize(("lost_writes", "is_recognized"), [(15, True), (16, False)])
+def test_a_process_recognizes_its_last_sixteen_writes(lost_writes: int, is_recognized: bool) -> None:
+    me = core()
+    record = lead(me)
+    for _ in range(lost_writes):
+        renewal = me.begin(1, WALL)
+        assert renewal is not None
+        me.on_write(renewal, 1)
+    assert (me.release(record, WALL) is not None) == is_recognized
+
+
+def test_a_release_acquires_nothing_and_its_response_is_observed() -> None:
+    me = core()
+    record = lead(me)
+    write = me.release(record, WALL)
+    assert write == Write(Record("", 1, WALL, WALL + 1, 1), record.version, acquires=False)
+    me.on_release_response(stored(write, 11), 1)
+    assert me.observed == stored(write, 11)
+
+
+@pytest.mark.parametrize(
+    ("field", "value"),
+    [
+        ("holder", None),
+        ("table", {"a": 1}),
+        ("transitions", "1"),
+        ("renew_time", 1.5),
+        ("lease_duration", 0),
+        ("version", ("uid", "1")),
+    ],
+)
+def test_a_record_names_its_invalid_field(field: str, value: Any) -> None:
+    with pytest.raises((TypeError, ValueError), match=f"^{field} must be"):
+        Record(**{field: value})
+
+
+@pytest.mark.parametrize(("text", "number"), [("7", 7), ("9" * 20, 10**20 - 1), ("9" * 21, 0), ("v7", 0), ("", 0)])
+def test_a_version_is_a_number_only_if_etcd_could_have_made_it(text: str, number: int) -> None:
+    assert version_number(text) == number
+
+
+@pytest.mark.parametrize(
+    ("record", "expected"),
+    [
+        (Record("me", table={"a": "1"}), Record("me", renew_time=5, table={"b": "2"})),
+        (Record("me", table={"a": "1", "c": "3"}), Record("me", renew_time=5, table={"b": "2", "c": "3"})),
+        (Record("me", table={"a": "2"}), None),
+        (Record("other", table={"a": "1"}), None),
+    ],
+)
+def test_a_patch_needs_its_holder_and_its_tested_entries(record: Record, expected: Record | None) -> None:
+    assert Patch("me", {"a": "1"}, {"a": None, "b": "2"}, {"renew_time": 5}).apply_to(record) == expected

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from decimal import Decimal
+from typing import Any
 
 import pytest
 
 from tests.workqueue.states import drain, state, take
 from workqueue.core import QueueState
-from workqueue.errors import NotProcessing, UnknownItem
+from workqueue.errors import NotProcessing, UnhashableItem, UnknownItem
 
 # -- at most once in the queue
 
@@ -437,3 +439,108 @@ def test_a_negative_or_nan_maximum_age_is_refused() -> None:
     for wrong in (-1.0, math.nan):
         with pytest.raises(ValueError, match="max_priority_age"):
             QueueState(max_priority_age=wrong)
+
+
+# -- order, wake-ups and errors
+
+
+@pytest.mark.parametrize(
+    ("adds", "expected"),
+    [
+        ([("a", 0, None), ("b", 0, 1)], [("b", 1), ("a", 0)]),
+        ([("a", 0, None), ("b", 0, None), ("a", 1, None)], [("a", 0), ("b", 0)]),
+        ([("a", 0, -1), ("b", 0, None), ("a", 1, None)], [("b", 0), ("a", 0)]),
+        ([("a", 1, None), ("b", 1, None), ("a", 1, None)], [("a", 0), ("b", 0)]),
+    ],
+)
+def test_adding_an_item_again_moves_it_only_if_its_priority_rises(
+    adds: list[tuple[str, float, int | None]], expected: list[tuple[str, int]]
+) -> None:
+    core = state()
+    for item, delay, priority in adds:
+        core.add_after(item, delay, priority, 0)
+    assert [(entry.item, entry.priority) for entry in core.take_batch(2, 1)] == expected
+
+
+@pytest.mark.parametrize(
+    ("item", "delay", "wakes"),
+    [
+        ("new", 0, True),
+        ("new", 4, True),
+        ("new", 5, False),
+        ("waiting", 4, True),
+        ("waiting", 6, False),
+        ("ready", 1, False),
+        ("running", 0, False),
+        ("pending", 1, False),
+    ],
+)
+def test_a_worker_is_woken_only_for_a_ready_item_or_an_earlier_time(item: str, delay: float, wakes: bool) -> None:
+    core = state()
+    for each in ("running", "pending", "ready"):
+        core.add(each, None, 0)
+    core.take_batch(2, 0)
+    core.add("pending", None, 0)
+    core.add_after("waiting", 5, None, 0)
+    assert core.add_after(item, delay, None, 0) is wakes
+    core.shut_down(0)
+    assert (core.add("late", None, 0), core.add_after("late", delay, None, 0)) == (False, False)
+
+
+def test_the_time_of_a_cancelled_item_is_forgotten() -> None:
+    core = state()
+    for delay, item in enumerate("abc", 1):
+        core.add_after(item, delay, None, 0)
+    core.cancel("a", 0)
+    assert (core.next_due(), core.promote(1), core.promote(2)) == (2, False, True)
+
+
+@pytest.mark.parametrize(("options", "age", "aged"), [({}, 30, 0), ({}, 30.5, 1), ({"max_priority_age": 0}, 0.5, 1)])
+def test_an_item_ages_after_thirty_seconds_or_the_chosen_time(options: dict[str, Any], age: float, aged: int) -> None:
+    core: QueueState[int] = QueueState(**options)
+    for item in range(10):
+        core.add(item, item, 0)
+    core.take_batch(10, age)
+    assert core.statistics(age).aged == aged
+
+
+@pytest.mark.parametrize(
+    ("call", "item", "error"),
+    [
+        (lambda core, item: core.add(item, None, 0), [], UnhashableItem),
+        (lambda core, item: core.add_after(item, 1, None, 0), [], UnhashableItem),
+        (lambda core, item: core.done(item, 0), "a", NotProcessing),
+        (lambda core, item: core.priority(item), "a", UnknownItem),
+    ],
+)
+def test_an_error_names_the_item_and_the_queue(call: Callable[..., object], item: object, error: Any) -> None:
+    with pytest.raises(error) as raised:
+        call(QueueState(name="pods"), item)
+    assert (raised.value.item, raised.value.queue) == (item, "pods")
+
+
+def test_the_error_for_a_wrong_delay_names_the_argument() -> None:
+    with pytest.raises(ValueError, match="delay"):
+        state().add_after("a", math.nan, None, 0)
+
+
+def test_an_item_that_is_due_takes_its_place_before_its_priority_is_raised() -> None:
+    core = state()
+    core.add_after("a", 1, 0, 0)
+    core.add_after("b", 2, 1, 0)
+    core.add_after("a", 5, 1, 3)
+    assert drain(core, 3) == ["b", "a"]
+
+
+@pytest.mark.parametrize(("cancelled", "now", "expected"), [("abcd", 0, (3, 1)), ("abc", 2, (2, 3))])
+def test_stale_times_are_removed_once_they_are_the_majority(
+    cancelled: str, now: float, expected: tuple[int, float]
+) -> None:
+    core = state()
+    for item, delay in zip("abcdefg", range(7, 0, -1), strict=True):
+        core.add_after(item, delay, None, 0)
+    for item in cancelled:
+        core.cancel(item, 0)
+    if now:
+        core.promote(now)
+    assert (core.slots()["waiting"][0], core.next_due()) == expected

@@ -33,7 +33,7 @@ class StateAdapter(QueueAdapter):
         self.core.add_after(item, delay, priority, self.now)
 
     def get(self, limit: int) -> list[int] | None:
-        entries = [entry for _ in range(limit) if (entry := self.core.take(self.now)) is not None]
+        entries = self.core.take_batch(limit, self.now) if limit > 1 else [*filter(None, [self.core.take(self.now)])]
         return None if not entries and self.core.shutting_down else [entry.item for entry in entries]
 
     def done(self, item: int) -> bool:
@@ -48,10 +48,12 @@ class StateAdapter(QueueAdapter):
 
     def priority(self, item: int) -> int | None:
         try:
-            return self.core.priority(item)
+            priority = self.core.priority(item)
         except UnknownItem:
             assert not self.core.contains(item)
             return None
+        assert self.core.contains(item)
+        return priority
 
     def shut_down(self) -> None:
         self.core.shut_down(self.now)

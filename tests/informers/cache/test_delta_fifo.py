@@ -561,3 +561,67 @@ def test_a_relist_is_one_batch_whatever_the_limit_is(popped):
         fifo.add(pod(name))
     assert [fifo.pop_batch(lambda batch, initial: None, limit=2) for _ in range(3)] == [10, 2, 1]
     assert fifo.has_synced()
+
+
+def test_the_outcome_is_the_store_with_the_last_change_of_each_object(known):
+    fifo = DeltaFIFO(known)
+    for version in (8, 9, 10):
+        fifo.update(pod("foo", version))
+    fifo.delete(pod("bar", 11).to_dict())
+    fifo.add(pod("new", 12, namespace="other"))
+    assert {obj.name: obj.resource_version for obj in fifo.outcome()} == {"foo": "10", "baz": "7", "new": "12"}
+    assert [obj.name for obj in fifo.outcome("other")] == ["new"]
+    assert DeltaFIFO().outcome() == []
+
+
+def test_each_overflow_is_counted_and_marks_the_delta_that_is_left(fifo):
+    change = Delta(UPDATED, pod("foo", 1, "uid"))
+    for count, overflows in (1000, 0), (1, 1), (1000, 2):
+        fifo.extend([change] * count)
+        assert fifo.overflows == overflows
+    assert [delta.is_merged for delta in fifo.pop(lambda deltas, initial: None)] == [True]
+
+
+def test_a_batch_has_a_thousand_entries_and_waits_no_longer_than_its_timeout(fifo):
+    fifo.replace(pod(f"pod-{number}") for number in range(1001))
+    assert [fifo.pop_batch(lambda entries, initial: None) for _ in range(2)] == [1000, 1]
+    with pytest.raises(Timeout, match="timed out"):
+        fifo.pop_batch(lambda entries, initial: None, timeout=0)
+    fifo.close()
+    with pytest.raises(FIFOClosed, match="closed"):
+        pop(fifo)
+
+
+@pytest.mark.parametrize(
+    ("method", "arguments"), [("add", [pod()]), ("replace", [[]]), ("resync", []), ("interrupt", [])]
+)
+def test_a_waiting_pop_is_woken(known, method, arguments):
+    clock = FakeClock()
+    with ThreadPoolExecutor(1) as pool, closing(DeltaFIFO(known, clock=clock)) as fifo:
+        popped = pool.submit(fifo.pop, lambda deltas, initial: None, 60)
+        clock.wait_for_sleepers(1, TIMEOUT)
+        getattr(fifo, method)(*arguments)
+        assert isinstance(popped.exception(TIMEOUT), Timeout if method == "interrupt" else type(None))
+
+
+def test_an_empty_queue_gives_the_memory_of_a_list_back(fifo):
+    fifo.replace(pod(f"pod-{number}") for number in range(100))
+    drain(fifo)
+    assert sys.getsizeof(fifo._items) == sys.getsizeof({})
+
+
+def test_a_sync_delta_skips_the_transform_whose_wrong_result_is_named():
+    fifo = DeltaFIFO(transform=lambda obj: {})
+    fifo.extend([Delta(SYNC, pod("foo", 1))])
+    with pytest.raises(TypeError, match="not dict"):
+        fifo.add(pod("bar", 2))
+    assert drain(fifo) == [["Sync foo@1"]]
+
+
+@pytest.mark.parametrize("method", ["pop", "pop_batch"])
+def test_a_coroutine_from_the_callback_is_an_error_that_names_the_argument(fifo, method):
+    async def process(deltas, initial): ...
+
+    fifo.add(pod())
+    with pytest.raises(TypeError, match=r"^process: returned a coroutine"):
+        getattr(fifo, method)(process)
