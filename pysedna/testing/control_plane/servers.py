@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import os
 import secrets
 import shutil
 import time
@@ -41,7 +42,8 @@ CONTROLLERS = (
 # API server does not request these notifications. We therefore configure etcd to send frequent progress notifications
 # without being asked. The notification interval is set with an environment variable and not with a flag, because later
 # etcd releases rename the option. These releases would reject the unknown flag, but they ignore an unknown variable.
-_ETCD_ENVIRONMENT = {"ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL": "500ms"}
+# The notifications cost a tenth of a core, so a user who has a newer etcd may set the variable to a longer interval.
+_ETCD_DEFAULTS = {"ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL": "500ms"}
 
 _START_TRIES = 5
 _PORT_TAKEN = "address already in use"
@@ -119,7 +121,7 @@ class Servers:
     def _start_once(self) -> None:
         name = f"etcd-{secrets.token_hex(8)}"
         shutil.rmtree(self._directory / "etcd", ignore_errors=True)
-        self.etcd.start(self._etcd_command(name), _ETCD_ENVIRONMENT)
+        self.etcd.start(self._etcd_command(name), {**_ETCD_DEFAULTS, **os.environ})
         self.etcd.wait_until(lambda: etcd.is_member(self._etcd_url, name, self._etcd_tls), timeout=self._start_timeout)
         self.api_server.start(self._api_server_command())
         self.api_server.wait_until(self._api_is_ready, timeout=self._start_timeout)
