@@ -12,7 +12,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, core, settings
+from hypothesis import HealthCheck, Phase, core, settings
 from hypothesis.internal.conjecture import providers
 
 MARKER_IS_MISSING = (
@@ -25,6 +25,8 @@ settings.register_profile(
     "seeded", derandomize=False, database=None, deadline=None, suppress_health_check=[HealthCheck.too_slow]
 )
 settings.load_profile("seeded")
+# A mutation test needs to know only whether a property fails.
+settings.register_profile("unshrunk", phases=[Phase.explicit, Phase.generate], report_multiple_bugs=False)
 
 
 def pytest_sessionstart() -> None:
