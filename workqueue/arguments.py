@@ -21,8 +21,9 @@ import inspect
 import numbers
 import re
 import reprlib
+import time
 from collections import abc
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from types import CoroutineType, FunctionType, NoneType, UnionType
 from typing import Annotated, Any, Literal, TypeVar, Union, Unpack, cast, get_args, get_origin, get_type_hints
@@ -308,7 +309,7 @@ def _method(function: Callable[..., Any]) -> tuple[int, list[str], Any]:
     return count, keywords, abc.Awaitable if is_async else _evaluate(signature.return_annotation, function)
 
 
-def _can_call(function: Any, count: int | None, keywords: Iterable[str], result: Any) -> bool:
+def _can_call(function: Any, count: int | None, keywords: Sequence[str], result: Any) -> bool:
     """Return whether `function` can be called with `count` positional arguments and with `keywords`.
 
     Calling an async function or a generator function does not run its body. So an async function is accepted only if
@@ -339,12 +340,14 @@ def _can_call(function: Any, count: int | None, keywords: Iterable[str], result:
     return True
 
 
-def _obviously_takes(function: Any, count: int, keywords: Iterable[str]) -> bool:
+def _obviously_takes(function: Any, count: int, keywords: Sequence[str]) -> bool:
     """Return True if `function` is an ordinary function or method that takes these arguments, and False if in doubt.
 
     Building a `Manager` checks hundreds of functions, and `assert_converges` builds a `Manager` for each run. Reading
     the code object is much faster than `inspect.signature`.
     """
+    if function is time.monotonic:  # `now` of the default clock, whose signature would have to be parsed from text
+        return not count and not keywords
     if inspect.ismethod(function):
         function, count = function.__func__, count + 1
     # Attributes such as `__signature__` can override what the code object says.
