@@ -61,7 +61,7 @@ def pytest_collection() -> Generator[None, object, object]:
         return (yield)
     finally:
         gc.freeze()
-        gc.set_threshold(50_000, 10, 10)
+        gc.set_threshold(50_000, 2, 2)
         gc.enable()
 
 
@@ -95,6 +95,14 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     if done.returncode != 0:
         pytest.fail(done.stdout + done.stderr, pytrace=False)
     return True
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _collected_garbage() -> Iterator[None]:
+    """Free a module's garbage, and exempt the rest from later collections. A large heap slows down `fork` too."""
+    yield
+    gc.collect()
+    gc.freeze()
 
 
 @pytest.fixture
