@@ -544,3 +544,12 @@ def test_stale_times_are_removed_once_they_are_the_majority(
     if now:
         core.promote(now)
     assert (core.slots()["waiting"][0], core.next_due()) == expected
+
+
+def test_the_queue_contains_an_item_in_each_state_until_the_item_is_done() -> None:
+    core = state()
+    for step in lambda: core.add_after("a", 1, None, 0), lambda: core.promote(1), lambda: core.take(1):
+        step()
+        assert core.contains("a")
+    core.done("a", 1)
+    assert not core.contains("a")
