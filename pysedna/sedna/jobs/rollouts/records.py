@@ -159,6 +159,7 @@ class Site(Base, frozen=True, kw_only=True):
     :param kind: the kind of the worker's job.
     :param name: the name of the worker's job. People know the site by this name.
     :param namespace: the namespace for which the saved template was made. A backup may be restored elsewhere.
+        The field is empty in a record from a release that stored neither the namespace nor the stage.
     :param model: the name of the Model that the job's spec gives to the worker, if any.
     :param deployed: see `Worker.deployed`.
     :param stage: see the table in the module `site`.

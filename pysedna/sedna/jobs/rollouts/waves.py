@@ -125,7 +125,7 @@ def read_limit(annotations: Mapping[str, str], sites: int) -> int | Problem:
 
 
 def read_resume(annotations: Mapping[str, str], rollout: Rollout | None, sites: Sites) -> Resume | Problem | None:
-    """Return the request in a Model's annotations, or None if there is no request for the rollout's current attempt."""
+    """Return the request in a Model's annotations, or None if there is none or its attempt is over."""
     if (text := annotations.get(RESUME)) is None:
         return None
     if not re.fullmatch(r"[0-9a-f]{8}(,skip=[^,=]+)*", text):
