@@ -45,16 +45,23 @@ def pod(name: str, version: int) -> dict[str, object]:
 
 
 def pods_then(name: str, version: int):
-    """Answer lists with the pod "first", and watches with the addition of one more pod."""
+    """Answer lists with the pod "first", until the first watch has added one more pod.
+
+    An informer may reconnect while the server is stopping. Like a real server, this server then neither reports an
+    older resourceVersion nor repeats the event.
+    """
+    added = []
 
     def handle(connection, request):
         if "watch=" in request.path:
             connection.start_chunks()
-            connection.chunk(json.dumps({"type": "ADDED", "object": pod(name, version)}).encode() + b"\n")
+            if f"resourceVersion={version}" not in request.path:
+                added[:] = [pod(name, version)]
+                connection.chunk(json.dumps({"type": "ADDED", "object": added[0]}).encode() + b"\n")
             connection.wait_for_end()
         else:
-            metadata = {"resourceVersion": str(version - 1)}
-            connection.answer({"kind": "PodList", "metadata": metadata, "items": [pod("first", 1)]})
+            metadata = {"resourceVersion": str(version if added else version - 1)}
+            connection.answer({"kind": "PodList", "metadata": metadata, "items": [pod("first", 1), *added]})
 
     return handle
 
