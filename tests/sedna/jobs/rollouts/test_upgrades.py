@@ -75,3 +75,13 @@ def test_an_earlier_retry_does_not_lift_the_halt_of_a_model_that_has_lost_its_re
         assert not isinstance(resume, Problem)
         rollout = waves.decide(rollout, NEW, sites, limit=1, resume=resume, now=now)
         assert rollout.halt is not None
+
+
+def test_a_forged_record_in_another_namespace_does_not_hide_a_halt(halted: Fleet) -> None:
+    (forged,) = (each for each in halted.cluster.all(REVISION) if each["metadata"]["name"].startswith("little-rollout"))
+    forged["metadata"]["namespace"] = "outsider"
+    upgrade(halted)
+    halted.pass_time(1)
+    revisions = [*map(Object.from_dict, [forged, *halted.cluster.all(REVISION)])]
+    found = rollouts_of(revisions, map(Object.from_dict, halted.cluster.all(world.MODEL)))
+    assert [each.model for each in found if each.halt] == ["little"]
