@@ -118,7 +118,7 @@ def _reasons(left_out: Iterable[records.Site], record: records.Rollout) -> dict[
     names: dict[str, list[str]] = {}
     for site in left_out:
         state = site.state.lower() if site.state in ("Offline", "Paused", "Failing") else "starting"
-        state = "rolled back" if site.state == "Serving" and site.failure is not None else state
+        state = "rolled back" if site.is_rolled_back else state
         names.setdefault("skipped" if site.name in record.skipped else state, []).append(site.name)
     return dict(sorted(names.items()))
 

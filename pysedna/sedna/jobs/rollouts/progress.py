@@ -117,9 +117,9 @@ class Progress:
             parts.append(f"waiting for {_names(self.unprepared)}: {site.obstacle}")
             parts += [f"skip the site with `{shlex.join(self.command(site.name))}`"] if self.updated else []
         others = [site for site in self.left_out if site.name not in self.skipped]
-        if back := [site for site in others if site.state == "Serving" and site.failure is not None]:
+        if back := [site for site in others if site.is_rolled_back]:
             parts.append(f"rolled back: {_names(back)}")
-        if absent := [site for site in others if site not in back]:
+        if absent := [site for site in others if not site.is_rolled_back]:
             parts.append(f"offline, paused or broken: {_names(absent)}")
         if skipped := [site for site in (*self.left_out, *self.updated) if site.name in self.skipped]:
             include = shlex.join(replace(self, skipped=()).command())

@@ -200,6 +200,11 @@ class Site(Base, frozen=True, kw_only=True):
         return None if isinstance(self.stage, Settled) else self.stage.spec_hash
 
     @property
+    def is_rolled_back(self) -> bool:
+        """Whether the site serves with its old template again, after a new template has failed."""
+        return self.state == "Serving" and self.failure is not None and isinstance(self.stage, Settled)
+
+    @property
     def obstacle(self) -> str:
         """Why the download is blocked, or "" if it is not."""
         return self.download.cause if isinstance(self.download, Blocked) else ""
