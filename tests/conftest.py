@@ -99,7 +99,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 
 @pytest.fixture(scope="module", autouse=True)
 def _collected_garbage() -> Iterator[None]:
-    """Free a module's garbage, and exempt the rest from later collections. A large heap slows down `fork` too."""
+    """Collect the garbage after each test module, because a large heap slows down tests that fork or collect."""
     yield
     gc.collect()
     gc.freeze()

@@ -341,16 +341,16 @@ def _can_call(function: Any, count: int | None, keywords: Sequence[str], result:
 
 
 def _obviously_takes(function: Any, count: int, keywords: Sequence[str]) -> bool:
-    """Return True if `function` is an ordinary function or method that takes these arguments, and False if in doubt.
+    """Check quickly whether a function takes `count` positional arguments and the `keywords`.
 
-    Building a `Manager` checks hundreds of functions, and `assert_converges` builds a `Manager` for each run. Reading
-    the code object is much faster than `inspect.signature`.
+    Building a `Manager` checks hundreds of functions, and `inspect.signature` is slow. This shortcut handles only
+    plain functions and methods. If the result is False, the caller still has to do the full check.
     """
     if function is time.monotonic:  # `now` of the default clock, whose signature would have to be parsed from text
         return not count and not keywords
     if inspect.ismethod(function):
         function, count = function.__func__, count + 1
-    # Attributes such as `__signature__` can override what the code object says.
+    # A decorator may have declared other parameters by setting `__signature__`, or marked the function as async.
     if type(function) is not FunctionType or vars(function).keys() - {"__wrapped__"}:
         return False
     code = function.__code__

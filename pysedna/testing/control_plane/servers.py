@@ -42,7 +42,8 @@ CONTROLLERS = (
 # API server does not request these notifications. We therefore configure etcd to send frequent progress notifications
 # without being asked. The notification interval is set with an environment variable and not with a flag, because later
 # etcd releases rename the option. These releases would reject the unknown flag, but they ignore an unknown variable.
-# The notifications cost a tenth of a core, so a user who has a newer etcd may set the variable to a longer interval.
+# At this interval, an idle control plane uses about 10% of a CPU core. A newer etcd does not need such a short
+# interval, so a value from the user's environment takes precedence.
 _ETCD_DEFAULTS = {"ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL": "500ms"}
 
 _START_TRIES = 5

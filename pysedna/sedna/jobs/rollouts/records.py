@@ -260,11 +260,13 @@ class Rollout(Base, frozen=True, kw_only=True):
 
 
 def record_name(owner: Object, part: str, existing: Collection[str] = ()) -> str:
-    """Return the name of a record. A new name does not depend on the owner's UID, so a restored owner finds the record.
+    """Return the name of the ControllerRevision that stores a record of a job or a Model.
+
+    An owner that is restored from a backup gets a new UID. So the name is derived from the owner's kind and name.
 
     :param part: the worker's type and index, or "rollout".
-    :param existing: the names of the owner's records. Tickets refer to these names, so a record keeps its name even if
-        another release of the manager has chosen another suffix.
+    :param existing: the names of the records that the owner already has. An older manager may have chosen names with
+        another suffix. These names are kept, because `Rollout.tickets` refers to them.
     """
     prefix = f"{owner.name[:150].rstrip('.-')}-{part}-"
     new = prefix + spec_hash([owner.kind, owner.name])[:8]
@@ -272,7 +274,7 @@ def record_name(owner: Object, part: str, existing: Collection[str] = ()) -> str
 
 
 def rollout_name(model: Object, existing: Collection[str] = ()) -> str:
-    """Return the name of a Model's record. See `record_name`."""
+    """Return the name of the ControllerRevision that stores a Model's rollout. For `existing`, see `record_name`."""
     return record_name(model, "rollout", existing)
 
 

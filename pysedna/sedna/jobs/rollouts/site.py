@@ -427,7 +427,8 @@ def _may_follow(failure: Failure, goal: Revision, site: Site, facts: Facts) -> b
         return True
     if facts.current_rollout is None or facts.skips(site) or not isinstance(site.stage, Settled):
         return False
-    if failure.ticket is None and goal.version == site.version:  # there is no halt that would hold the edit back
+    # A failure outside a wave causes no halt. So the site itself must keep from repeating the edit of its service.
+    if failure.ticket is None and goal.version == site.version:
         return failure.attempt not in ("", facts.current_rollout.attempt)
     return needs_ticket(site, facts) or not failure.belongs_to(facts.current_rollout)
 

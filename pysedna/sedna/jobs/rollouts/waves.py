@@ -125,7 +125,10 @@ def read_limit(annotations: Mapping[str, str], sites: int) -> int | Problem:
 
 
 def read_resume(annotations: Mapping[str, str], rollout: Rollout | None, sites: Sites) -> Resume | Problem | None:
-    """Return the request in a Model's annotations, or None if there is none or its attempt is over."""
+    """Return a user's request to resume a rollout, which is an annotation of the Model.
+
+    The result is None if the annotation is missing, or if the annotation refers to an earlier attempt of the rollout.
+    """
     if (text := annotations.get(RESUME)) is None:
         return None
     if not re.fullmatch(r"[0-9a-f]{8}(,skip=[^,=]+)*", text):
@@ -153,7 +156,8 @@ def _first(version: Version, sites: Sites, resumed: str, now: float) -> Rollout:
     The Model may have been deleted and created again in the middle of a rollout. If a site has failed with the same
     version, the attempt of that failure goes on, so that a halt stays a halt.
 
-    :param resumed: the attempt that the Model's annotation resumes. A failure in another attempt takes precedence.
+    :param resumed: the attempt that a user has already resumed. Continuing that attempt would lift the halt, so it
+        is chosen only if no site has failed in another attempt.
     """
     failures = filter(None, (_failure_in_wave(site, version) for site in sites.values()))
     attempts = (each.attempt or each.ticket.attempt for each in failures if each.ticket)
@@ -207,7 +211,8 @@ def _tickets_out(rollout: Rollout, sites: Sites) -> dict[str, Ticket]:
     """Return the tickets that sites use, or have yet to answer. A site may have its ticket from a lost record."""
     in_use = {name: site.ticket for name, site in sites.items() if site.ticket is not None}
     issued = {name: ticket for name, ticket in rollout.tickets.items() if name in sites}
-    unread = {name for name in issued if not sites[name].namespace}  # written by a release that stores no stage
+    # A record without a namespace is from an older manager, and does not show whether the site's trial is over.
+    unread = {name for name in issued if not sites[name].namespace}
     out = in_use | {name: each for name, each in issued.items() if sites[name].answered < each.number or name in unread}
     return {name: ticket for name, ticket in out.items() if not rollout.has_revoked(sites[name], ticket)}
 
