@@ -45,12 +45,12 @@ def pod(name: str, version: int) -> dict[str, object]:
 
 
 def pods_then(name: str, version: int):
-    """Answer lists with the pod "first", until the first watch has added one more pod.
+    """Answer lists with the pods before `version`, until the first watch has added the pod `name`.
 
     An informer may reconnect while the server is stopping. Like a real server, this server then neither reports an
     older resourceVersion nor repeats the event.
     """
-    added = []
+    earlier, added = [pod("first", 1), pod("second", 2)][: version - 1], []
 
     def handle(connection, request):
         if "watch=" in request.path:
@@ -61,7 +61,7 @@ def pods_then(name: str, version: int):
             connection.wait_for_end()
         else:
             metadata = {"resourceVersion": str(version if added else version - 1)}
-            connection.answer({"kind": "PodList", "metadata": metadata, "items": [pod("first", 1), *added]})
+            connection.answer({"kind": "PodList", "metadata": metadata, "items": earlier + added})
 
     return handle
 
