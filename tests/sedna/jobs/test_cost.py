@@ -1,16 +1,20 @@
 """The work for a fleet follows what has changed, and grows no faster than the fleet. The work is counted in calls."""
 
+import gc
+import weakref
 from collections.abc import Callable
 from functools import partial
+from types import ModuleType
 from typing import Any
 from unittest.mock import Mock
 
 import pytest
 
 from informers import Object
+from pysedna.controller import Manager
 from pysedna.sedna.edge.claims import Claims
 from pysedna.sedna.edge.objects import EdgeObject, Key
-from pysedna.sedna.jobs import federated_learning, object_tracking
+from pysedna.sedna.jobs import federated_learning, incremental_learning, object_tracking
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.reconcile import record_store
@@ -113,3 +117,14 @@ def test_a_reconcile_of_a_model_does_not_decode_the_unchanged_records_of_its_sit
     fleet.pass_time(5)
     assert "no number" in str(fleet.status(world.MODEL, "little"))
     assert decode.call_count == 0
+
+
+@pytest.mark.parametrize("kind", [federated_learning, incremental_learning, object_tracking])
+def test_the_caches_of_a_manager_are_freed_with_the_manager(kind: ModuleType) -> None:
+    manager = Manager(FakeClient(kinds=world.DEFINITIONS), name="test", http=None)
+    kind.setup(manager)
+    caches = weakref.WeakSet(manager.informers.informers())
+    assert caches
+    del manager
+    gc.collect()
+    assert not caches

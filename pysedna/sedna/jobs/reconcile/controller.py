@@ -16,7 +16,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, Generic, TypeVar
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, proxy
 
 from informers import ApiError, Event, GroupVersionKind, Object, ObjectKey
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
@@ -85,7 +85,8 @@ def add_job_controller(
         manager.permit(kind.resource, "delete")  # to delete a job after its ttlSecondsAfterFinished
     if kind.lifecycle.has_sites:
         add_model_controller(manager, options)
-    _finders[controller] = jobs.by_job
+    # The informers of a finder refer to the controller, so a strong reference would keep this entry forever.
+    _finders[controller] = proxy(jobs.by_job)
     return controller
 
 
