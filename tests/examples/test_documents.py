@@ -81,7 +81,8 @@ def test_the_controller_of_the_tutorial_passes_the_tests_that_are_shown_with_it(
     program, _, tests = tutorial()
     (tmp_path / "controller.py").write_text(program)
     (tmp_path / "test_controller.py").write_text(tests)
-    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
+    # `pysedna new` writes the same controller, and tests/cli/test_run.py runs the long test with faults there.
+    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-k", "not survives_faults"]
     result = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
     assert result.returncode == 0, result.stdout
 

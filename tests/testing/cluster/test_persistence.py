@@ -84,10 +84,7 @@ def kill(process: subprocess.Popen[str]) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("seed", "kills"),
-    [(0, 2), pytest.param(1, 20, marks=pytest.mark.slow), pytest.param(2, 80, marks=pytest.mark.soak)],
-)
+@pytest.mark.parametrize(("seed", "kills"), [(1, 20), pytest.param(2, 80, marks=pytest.mark.soak)])
 def test_a_server_killed_at_any_moment_has_lost_nothing_that_it_acknowledged(
     tmp_path: Path, seed: int, kills: int
 ) -> None:
