@@ -107,10 +107,16 @@ def _values(objects: Iterable[Mapping[str, Any] | bytes]) -> Iterator[_Value]:
                 yield from _spellings(secret)
 
 
+def _entries(secret: Mapping[str, Any]) -> Iterator[tuple[str, bytes]]:
+    """Yield the keys and decoded values. An invalid value is skipped, so that the other values are still redacted."""
+    for field in ("stringData", "data"):
+        for key, text in (secret.get(field) or {}).items():
+            with suppress(ValueError, TypeError):
+                yield key, base64.b64decode(text) if field == "data" else str.encode(text)
+
+
 def _spellings(secret: Mapping[str, Any]) -> Iterator[_Value]:
-    entries = [(key, text.encode()) for key, text in (secret.get("stringData") or {}).items()]
-    entries += [(key, base64.b64decode(text)) for key, text in (secret.get("data") or {}).items()]
-    for key, value in entries:
+    for key, value in _entries(secret):
         text, encoded = value.decode(errors="replace").strip(), base64.b64encode(value).decode()
         credentials = [match[1] for pattern in _CREDENTIALS if (match := pattern.search(text))]
         yield from map(_Value, (*credentials, *map(unquote, credentials)))
