@@ -61,6 +61,14 @@ def test_a_candidate_leads_once_its_write_is_acknowledged() -> None:
     assert me.holder == "me"
 
 
+def test_the_term_goes_on_counting_if_someone_else_recreates_the_lock() -> None:
+    me = core()
+    me.on_read(foreign(transitions=7), 0, WALL)
+    write = me.on_read(foreign(2, holder="", uid="u2", transitions=0), 1, WALL)
+    assert write is not None
+    assert write.record.transitions == 8
+
+
 def test_a_released_lock_is_taken_at_once_with_the_next_term() -> None:
     me = core()
     write = me.on_read(foreign(holder="", transitions=4, lease_duration=1), 0, WALL)
