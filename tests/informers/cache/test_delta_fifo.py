@@ -459,7 +459,7 @@ def test_pop_unblocks_when_closed(fifo):
         except FIFOClosed as error:
             errors.append(error)
 
-    threads = [threading.Thread(target=popper) for _ in range(10)]
+    threads = [threading.Thread(target=popper, daemon=True) for _ in range(10)]
     for thread in threads:
         thread.start()
     fifo.close()
