@@ -143,6 +143,24 @@ def test_evictions_need_a_quantity_and_an_api_server(tmp_path: Path, value: str,
     assert message in result.output
 
 
+@pytest.mark.parametrize(
+    ("options", "map_is_read", "backend", "warns"),
+    [
+        ([], True, "map", False),
+        ([], False, "oom-score-adj", True),
+        (["--backend", "map"], False, "map", False),
+        (["--backend", "oom-score-adj"], True, "oom-score-adj", False),
+    ],
+)
+def test_explain_names_its_backend_and_says_if_no_program_reads_the_map(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, options: list[str], map_is_read: bool, backend: str, warns: bool
+) -> None:
+    monkeypatch.setattr("qrm.node.follows_map", lambda path: map_is_read)
+    output = CliRunner().invoke(cli, ["qrm", "explain", "--pods", pods_file(tmp_path / "pods.json"), *options]).output
+    assert f"the order of the backend {backend}." in output
+    assert ("No program that reads the map was found" in output) == warns
+
+
 def test_explain_applies_the_ceilings_of_the_environment_and_lists_the_pods_above_them(tmp_path: Path) -> None:
     file = pods_file(tmp_path / "pods.json", api_object(Pod("prod", "shop", "1", annotations_for(150))))
     result = CliRunner().invoke(cli, ["qrm", "explain", "--pods", file], env={"QRM_CEILINGS": "a=1 prod=99"})
