@@ -31,7 +31,8 @@ These rules hold in every row:
 - We keep a child that must outlive its owner (`Retention.KEEP`), and any object that is not certainly ours
   (`retention.is_deletable`).
 - If we keep one of our children, we also keep that child's Namespace.
-- A paused child is not deleted. If we have to delete it for a deleted owner, the owner waits for the pause to end.
+- We do not delete a paused child. If we have to delete it for a deleted owner, the owner waits for the pause to end.
+  The garbage collector ignores a pause.
 
 An interrupted replacement of a StatefulSet can leave pods without their StatefulSet. If the owner is deleted, we delete
 such pods outside its namespace only with CASCADE. Otherwise we keep the pods, and warn (see `kinds.stateful_set`).
