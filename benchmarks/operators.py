@@ -47,7 +47,7 @@ The source code of the operators is in `benchmarks/peers`. Every operator has 4 
 election, Events or a rate limit. No operator logs anything about an object that it has reconciled successfully.
 
 - *Converged* is the time from the first reconcile until all Pages are Ready.
-- *CPU* does not include the start of the process.
+- *CPU* counts from the first reconcile, so it includes neither the start of the process nor the initial lists.
 - *Requests* are counted by the API server. Lists and watches are not included.
 - *Restart* is the time that a restarted operator needs to check every Page, including the time for its imports.
 - *Repair* is the time from the deletion of a ConfigMap until a watch shows that the operator has re-created it.
