@@ -132,7 +132,7 @@ test-lower-bounds: .venv-lowest/.installed  ## run `make test` on Python 3.11 wi
 
 soak: $(CONTROL_PLANE)  ## run the property tests with new seeds, then Sedna kinds, reconcilers, StatefulSets and elections under faults (as root; SOAK_ARGS=1-1000)
 	@$(MAKE) --no-print-directory test-properties JOBS_EXAMPLES=50 CHILDREN_EXAMPLES=2000 PYTEST_ARGS="--timeout 3600 $(PYTEST_ARGS)"
-	$(PYTEST) -m "soak and not kube" $(PYTEST_ARGS)
+	$(PYTEST) --timeout 3600 -m "soak and not kube" $(PYTEST_ARGS)
 	ALL_FAULTS=1 $(PYTEST) --timeout 3600 tests/examples/test_convergence.py tests/sedna/jobs/test_convergence.py $(PYTEST_ARGS)
 	$(BIN)/python -m tests.controller.histories $(SOAK_ARGS)
 	$(BIN)/python -m tests.controller.stateful_set_histories $(SOAK_ARGS)
