@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import json
 import random
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cached_property, partial
 from typing import Any
 
 import leaderelection
-from informers import BackoffConfig, Client, ReflectorConfig
+from informers import BackoffConfig, Client, ReflectorConfig, RequestTimeout, rest
 from pysedna import Context, Manager
 from pysedna.controller import ControllerError, LeaderElection, LeadershipLost
 from tests.controller.histories.apps import Operator
@@ -18,6 +18,23 @@ from tests.controller.histories.faults import REQUEST_TIMEOUT, Network
 from tests.controller.histories.proxy import Proxy, Request, Response
 from tests.controller.histories.world import World
 from tests.support.managers import RunningManager
+
+
+class _TimeoutReporter:
+    """Wraps the backend of a client, and reports each request that times out."""
+
+    def __init__(self, report: Callable[[rest.Request], None], backend: rest.Backend) -> None:
+        self._report, self._backend = report, backend
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._backend, name)
+
+    def call(self, request: rest.Request, timeout: float | None) -> bytes:
+        try:
+            return self._backend.call(request, timeout)
+        except RequestTimeout:
+            self._report(request)
+            raise
 
 
 class Replica:
@@ -31,7 +48,9 @@ class Replica:
         """The versions of Apps that a watch has brought as a change, while its controllers were at work."""
         self.proxy = Proxy(deployment.kubeconfig, self._decide, self._note_event)
         self.manager = Manager(
-            Client.from_url(self.proxy.url, timeout=REQUEST_TIMEOUT),
+            Client.from_url(self.proxy.url, timeout=REQUEST_TIMEOUT).wrap(
+                partial(_TimeoutReporter, self._note_timeout)
+            ),
             name=world.name,
             # To adopt, it caches all objects of a kind, which would include those of the other histories.
             namespaces=[world.near, world.far] if world.scenario.adopts else None,
@@ -69,6 +88,11 @@ class Replica:
     def is_busy(self) -> bool:
         queues = [controller.status().queue for controller in self.manager.controllers()]
         return self.is_ending or self.proxy.is_frozen or any(queue.ready or queue.processing for queue in queues)
+
+    def _note_timeout(self, request: rest.Request) -> None:
+        """On a busy machine, a write can time out although the network has injected no fault."""
+        if request.method in ("POST", "PATCH") and request.namespace == self._world.far:
+            self._network.unanswered_far.add(self.name)
 
     def _decide(self, request: Request) -> Response | None:
         return None if self.is_killed else self._network.carry(request, self.name)
