@@ -176,6 +176,7 @@ def expects_late_children(ending: Ending, owner: Owner, *, has_unanswered_creati
 
     The server may carry out a create request long after the request has timed out on our side. After an opt-out, the
     garbage collector deletes no such child. After a deletion, it deletes the children inside the owner's namespace.
+    If the cleanup has kept the outside children, a late child is kept too, but gets neither a label nor a warning.
 
     :param has_unanswered_creation: whether a request to create a child outside the owner's namespace has timed out
     """

@@ -107,6 +107,8 @@ class Judge:
             has_ended = any(replica.name == creator for replica in self.deployment.ended)
             if has_ended or network.finalized_by.get(owner, creator) != creator:
                 return True
+            if self._is_in_doubt(owner):  # the child may have landed after the warning about the kept children
+                return True
         if child.uid not in self.kept and self._is_in_doubt(owner) and self._has_warned(child):
             self.kept.add(child.uid)
         return child.uid in self.kept
