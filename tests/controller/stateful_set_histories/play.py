@@ -95,7 +95,7 @@ class History:
         differences = partial(judge.differences, world, user.spec)
         state = self._wait_until_right(differences)
         # Only now, or the autoscaler could hide that the operator has made the StatefulSet too small.
-        while user.repeat_lost_writes():
+        while user.repeat_lost_writes(state):
             state = self._wait_until_right(differences)
         for problem in judge.lost_fields(user, state):
             world.report(f"{problem} after {user.describe_round()}")

@@ -78,6 +78,7 @@ class User:
         self._actions: list[str] = []
         self._has_removed_stateful_set = False
         self._restarts = 0
+        self._surplus: dict[str, str] = {}  # the pods that the last scaling removes: {uid: uid of the StatefulSet}
 
     def begin_round(self, state: State, *, is_waiting: bool) -> None:
         """Forget the actions of the last round, unless a replacement `is_waiting` and has yet to carry them out."""
@@ -161,14 +162,20 @@ class User:
                 with suppress(NotFoundError, ConflictError):
                     self._world.client.resource(POD).delete(pod.key, uid=pod.uid)
 
-    def repeat_lost_writes(self) -> bool:
+    def repeat_lost_writes(self, state: State) -> bool:
         """Set the replicas and the partition again if they may have been lost. Return whether that was needed."""
+        if any(self._has_escaped_scale_down(pod) for pod in state.pods):
+            self.fields_of_others.pop("replicas", None)
         desired = {"replicas": self.spec.replicas, "partition": self.spec.partition}
         lost = [name for name in desired if self._is_set_by_others(name) and name not in self.fields_of_others]
         for name in lost:
             self._world.log("user", f"sets {name}={desired[name]} on the StatefulSet")
             self._set_as_others(name, desired[name])
         return bool(lost)
+
+    def _has_escaped_scale_down(self, pod: Object) -> bool:
+        """Whether a new StatefulSet has adopted a pod that its predecessor had yet to remove."""
+        return pod.uid in self._surplus and pod.controller is not None and pod.controller.uid != self._surplus[pod.uid]
 
     def _new_consent(self) -> Consent:
         return Consent([self.spec.replicas], self.spec.partition, _deleting_policies(self.spec))
@@ -269,6 +276,8 @@ class User:
             after = self._world.find(STATEFUL_SET)
             if after is not None and after.uid == before.uid and not after.deletion_timestamp:
                 self.fields_of_others[name] = value
+                if name == "replicas":
+                    self._surplus = {pod.uid: after.uid for pod in self._world.list(POD) if ordinal(pod) >= value}
                 return
         self._world.log("user", f"may have failed to set {name}, because the StatefulSet is being replaced")
         # A diff that has seen the lost partition may have announced too little, through no fault of its own.
