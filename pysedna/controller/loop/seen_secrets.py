@@ -108,7 +108,10 @@ def _values(objects: Iterable[Mapping[str, Any] | bytes]) -> Iterator[_Value]:
 
 
 def _entries(secret: Mapping[str, Any]) -> Iterator[tuple[str, bytes]]:
-    """Yield the keys and decoded values. An invalid value is skipped, so that the other values are still redacted."""
+    """Yield each key of a Secret with its value as bytes.
+
+    A manifest may have an invalid value, such as a number. We skip that value, so that the others are still redacted.
+    """
     for field in ("stringData", "data"):
         for key, text in (secret.get(field) or {}).items():
             with suppress(ValueError, TypeError):

@@ -85,7 +85,8 @@ def add_job_controller(
         manager.permit(kind.resource, "delete")  # to delete a job after its ttlSecondsAfterFinished
     if kind.lifecycle.has_sites:
         add_model_controller(manager, options)
-    # The informers of a finder refer to the controller, so a strong reference would keep this entry forever.
+    # `by_job` refers to the controller through the event handlers of its informers. A weak dictionary never drops an
+    # entry whose value refers to its key, so the value must be weak too. The controller keeps `by_job` alive.
     _finders[controller] = proxy(jobs.by_job)
     return controller
 
