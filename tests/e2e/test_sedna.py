@@ -330,7 +330,9 @@ def test_a_good_model_reaches_all_sites_of_a_full_node_and_a_bad_model_stops_onl
     node.wait(f"fe/{first} --for jsonpath={{.status.reason}}=RolledBack")
     node.wait("fe --all --for condition=Running")
     assert [line for line, _ in groupby(log())] == [f"{first} stops", f"{first} crashes", f"{first} serves two"]
-    assert node.host("kubectl get model/fleet --no-headers").split()[1:5] == ["False", "RolloutHalted", "0/3", "Halted"]
+    node.wait("model/fleet --for jsonpath={.status.rollout.servingSites}=3")
+    columns = node.host("kubectl get model/fleet --no-headers").split()
+    assert columns[1:6] == ["False", "RolloutHalted", "0/3", "3", "Halted"]
 
 
 def test_after_an_upgrade_a_new_pod_leads_and_serves_the_edge_nodes(node: Node) -> None:
