@@ -75,6 +75,7 @@ def test_each_event_is_logged_once_at_the_level_of_its_type(
         recorder.event(subject, "Warning", "Broken", "no such model")
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "edge-1", "uid": "1"}}
     recorder.event(Object.from_dict(node), "Normal", "Connected", "again")
+    eventually(lambda: "Connected" in caplog.text, "the last event is logged")
     assert running.stop() is None
     assert [(record.levelname, record.getMessage()) for record in caplog.records] == [
         ("INFO", f"ConfigMap {namespace}/one: Created: a pod"),
