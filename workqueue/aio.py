@@ -98,11 +98,8 @@ class AsyncWorkQueue(QueueShell[T]):
             calling `get` after `done`
         :raises GetTimeout: no item became ready in time
         """
-        self._acquire()
-        try:
+        with self._lock:
             entry = self._core.take(self._now())
-        finally:
-            self._release()
         if entry is None:
             entry = (await self._wait(1, timeout))[0]
         if self._metrics is not None:

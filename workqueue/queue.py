@@ -66,12 +66,9 @@ class WorkQueue(QueueShell[T]):
             calling `get` after `done`
         :raises GetTimeout: no item became ready in time
         """
-        self._acquire()
-        try:
+        with self._lock:
             now = self._now()
             entry = self._core.take(now) or self._wait(now, timeout)
-        finally:
-            self._release()
         if self._metrics is not None:
             self._observe_queueing(self._metrics, entry)
         return entry.item

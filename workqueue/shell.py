@@ -53,9 +53,6 @@ class QueueShell(ABC, Generic[T]):
             rate_limiter = ItemExponentialFailureRateLimiter(0.005, 1000.0, clock=self._clock)
         self._limiter: RateLimiter[T] = rate_limiter
         self._lock = threading.Lock()
-        # Methods that run for every item call `acquire` and `release` directly, because `with` takes twice as long.
-        self._acquire = self._lock.acquire
-        self._release = self._lock.release
         self._getters = 0  # number of waiting `get` calls that have not been woken
         self._timer_at = math.inf  # the earliest time at which a waiting `get` will wake up for a delayed item
         self._shut_downs = 0
@@ -81,12 +78,9 @@ class QueueShell(ABC, Generic[T]):
         :param priority: an int; items with a higher priority are returned first. With None, an item that is being
             processed keeps its current priority, and any other item gets 0
         """
-        self._acquire()
-        try:
+        with self._lock:
             if self._core.add(item, priority, self._now()) and self._getters:
                 self._wake_getter()
-        finally:
-            self._release()
 
     def add_after(self, item: T, delay: float, *, priority: int | None = None) -> None:
         """Add `item` after `delay` seconds, or at once if `delay` is 0 or less. In other respects, this is like `add`.
@@ -133,8 +127,7 @@ class QueueShell(ABC, Generic[T]):
         :param item: the item that `get` returned, or an equal value
         :raises NotProcessing: the item is not being processed
         """
-        self._acquire()
-        try:
+        with self._lock:
             now = self._now()
             entry, again = self._core.done(item, now)
             if again:
@@ -142,8 +135,6 @@ class QueueShell(ABC, Generic[T]):
                     self._wake_getter()
             elif self._core.shutting_down:
                 self._wake_drainers_if_idle()
-        finally:
-            self._release()
         if self._metrics is not None:
             try:
                 self._metrics.observe_work_duration(now - entry.started_at)
