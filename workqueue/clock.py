@@ -15,6 +15,8 @@ from typing import TYPE_CHECKING, Protocol
 if TYPE_CHECKING:
     import asyncio
 
+_SIGNAL_INTERVAL = 1.0  # seconds; the longest wait of the main thread
+
 
 class Clock(Protocol):
     """A monotonic clock that measures seconds, and on which threads and tasks can wait.
@@ -76,15 +78,22 @@ def validate_time_limit(seconds: float | None, argument: str) -> None:
 
 
 class MonotonicClock(Clock):
-    """The machine's monotonic clock (`time.monotonic`). It stops while the machine is suspended."""
+    """The machine's monotonic clock (`time.monotonic`). It stops while the machine is suspended.
+
+    If a signal arrives just before the main thread blocks, Python runs the signal's handler only when the wait has
+    ended. So on the main thread, `wait` returns early after one second, and Ctrl-C always ends a long wait.
+    """
 
     # Queues read the clock in every operation, so `now` is `time.monotonic` itself, which saves a method call.
     now = staticmethod(time.monotonic)
 
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
-        if timeout is None:
-            return condition.wait()
-        return condition.wait(min(max(validate_seconds(timeout), 0.0), threading.TIMEOUT_MAX))
+        if timeout is not None:
+            timeout = min(max(validate_seconds(timeout), 0.0), threading.TIMEOUT_MAX)
+        if (timeout is None or timeout > _SIGNAL_INTERVAL) and threading.get_ident() == threading.main_thread().ident:
+            condition.wait(_SIGNAL_INTERVAL)
+            return True  # the caller's timeout has not passed
+        return condition.wait(timeout)
 
     async def wait_async(self, event: asyncio.Event, timeout: float | None) -> bool:
         import asyncio  # imported lazily, because asyncio is slow to import and most users never need it

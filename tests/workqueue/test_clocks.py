@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import _thread
 import asyncio
+import signal
 import threading
 import time
 from typing import Any
@@ -10,7 +12,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from tests.workqueue.background import Background
+from tests.workqueue.background import LONG, Background
 from workqueue import AsyncWorkQueue, Clock, GetTimeout, MonotonicClock, WorkQueue
 from workqueue.clock import Deadline
 from workqueue.testing import FakeClock
@@ -45,6 +47,36 @@ def test_the_real_clock_takes_waits_longer_than_the_platform_does(background: Ba
         with condition:
             condition.notify_all()
     assert result() is True
+
+
+def test_the_main_thread_notices_a_signal_that_did_not_wake_it(background: Background) -> None:
+    condition, noticed = threading.Condition(), threading.Event()
+
+    def interrupt() -> bool:
+        with condition:
+            _thread.interrupt_main()  # wakes no thread, like a signal that arrives just before the wait
+        noticed_without_help = noticed.wait(LONG)
+        with condition:
+            condition.notify()
+        return noticed_without_help
+
+    previous = signal.signal(signal.SIGINT, lambda *_: noticed.set())
+    try:
+        with condition:
+            result = background.start(interrupt)
+            while not noticed.is_set():
+                assert MonotonicClock().wait(condition, None) is True
+    finally:
+        signal.signal(signal.SIGINT, previous)
+    assert result()
+
+
+@pytest.mark.parametrize("timeout", [None, 60])
+def test_only_the_main_thread_wakes_early(timeout: float | None, background: Background) -> None:
+    condition = Mock()
+    MonotonicClock().wait(condition, timeout)
+    background.start(lambda: MonotonicClock().wait(condition, timeout))()
+    assert [call.args for call in condition.wait.call_args_list] == [(1,), (timeout,)]
 
 
 def test_the_real_clock_waits_in_asyncio() -> None:
