@@ -9,13 +9,14 @@ kubeconfig, the program starts an embedded cluster with two pods.
 
 import contextlib
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 from kubernetes import config
 from kubernetes.client import ApiException, CoreV1Api, V1Container, V1Pod
 from urllib3.exceptions import HTTPError
 
-from informers import Client, ObjectKey, SharedInformerFactory
-from workqueue import WorkQueue
+from informers import Client, Lister, ObjectKey, SharedInformerFactory
+from workqueue import ShutDown, WorkQueue
 
 LABEL = "example.com/memory-limit"
 
@@ -35,20 +36,10 @@ def label_pod(core: CoreV1Api, key: ObjectKey, pod: V1Pod) -> None:
         print(f"labeled {key} with {LABEL}={value}")
 
 
-def label_pods(kubeconfig: str, namespace: str = "default") -> None:
-    """Keep the labels of the pods in `namespace` up to date, until the program is interrupted."""
-    queue: WorkQueue[ObjectKey] = WorkQueue("pods")
-    with (
-        config.new_client_from_config(kubeconfig) as api_client,
-        Client.from_api_client(api_client) as client,  # uses the same server and credentials
-        SharedInformerFactory(client, namespace=namespace) as factory,
-    ):
-        core = CoreV1Api(api_client)
-        pods = factory.lister(V1Pod)
-        factory.informer(V1Pod).add_event_handler(on_event=lambda event: queue.add(event.object.key))
-        factory.start()
-        factory.wait_for_sync(timeout=60)
-        while True:
+def work(queue: WorkQueue[ObjectKey], pods: Lister[V1Pod], core: CoreV1Api) -> None:
+    """Label the queued pods, until the queue is shut down."""
+    with contextlib.suppress(ShutDown):
+        while not queue.shutting_down:
             with queue.processing() as key:
                 try:
                     if (pod := pods.get(key)) is not None:  # reads a V1Pod from the cache, and sends no request
@@ -58,6 +49,27 @@ def label_pods(kubeconfig: str, namespace: str = "default") -> None:
                     queue.add_rate_limited(key)
                 else:
                     queue.forget(key)
+
+
+def label_pods(kubeconfig: str, namespace: str = "default") -> None:
+    """Keep the labels of the pods in `namespace` up to date, until the program is interrupted."""
+    queue: WorkQueue[ObjectKey] = WorkQueue("pods")
+    with (
+        config.new_client_from_config(kubeconfig) as api_client,
+        Client.from_api_client(api_client) as client,  # uses the same server and credentials
+        SharedInformerFactory(client, namespace=namespace) as factory,
+        ThreadPoolExecutor() as executor,
+    ):
+        pods = factory.lister(V1Pod)
+        factory.informer(V1Pod).add_event_handler(on_event=lambda event: queue.add(event.object.key))
+        factory.start()
+        factory.wait_for_sync(timeout=60)
+        # Ctrl-C raises KeyboardInterrupt anywhere in the main thread. Inside a request, that can leave a lock of the
+        # official client held for good. So another thread does the work, and the main thread only waits.
+        try:
+            executor.submit(work, queue, pods, CoreV1Api(api_client)).result()
+        finally:
+            queue.shut_down()
 
 
 def main() -> None:
