@@ -9,7 +9,8 @@ kubeconfig, the program starts an embedded cluster with two pods.
 
 import contextlib
 import sys
-from concurrent.futures import ThreadPoolExecutor
+import threading
+import time
 
 from kubernetes import config
 from kubernetes.client import ApiException, CoreV1Api, V1Container, V1Pod
@@ -58,7 +59,6 @@ def label_pods(kubeconfig: str, namespace: str = "default") -> None:
         config.new_client_from_config(kubeconfig) as api_client,
         Client.from_api_client(api_client) as client,  # uses the same server and credentials
         SharedInformerFactory(client, namespace=namespace) as factory,
-        ThreadPoolExecutor() as executor,
     ):
         pods = factory.lister(V1Pod)
         factory.informer(V1Pod).add_event_handler(on_event=lambda event: queue.add(event.object.key))
@@ -66,10 +66,15 @@ def label_pods(kubeconfig: str, namespace: str = "default") -> None:
         factory.wait_for_sync(timeout=60)
         # Ctrl-C raises KeyboardInterrupt anywhere in the main thread. Inside a request, that can leave a lock of the
         # official client held for good. So another thread does the work, and the main thread only waits.
+        worker = threading.Thread(target=work, args=(queue, pods, CoreV1Api(api_client)), daemon=True)
+        worker.start()
         try:
-            executor.submit(work, queue, pods, CoreV1Api(api_client)).result()
+            while worker.is_alive():
+                time.sleep(1)
+            sys.exit("the worker has failed")
         finally:
             queue.shut_down()
+            worker.join(timeout=2)  # a request that hangs must not delay the exit
 
 
 def main() -> None:
