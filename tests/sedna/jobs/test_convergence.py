@@ -224,7 +224,9 @@ def test_a_kind_converges_from_its_example(kind: str) -> None:
     elif kind == "FeatureExtractionService" and ALL_FAULTS:
         check_example(kind, skip=[FINALIZERS, REPLICAS])
     else:
-        check_example(kind)
+        # The simulated node would fail the download pod of a worker that cannot start, and the manager would replace
+        # that pod every minute. A real download pod only runs `true` in the worker's image.
+        check_example(kind, others=[finish_downloads])
 
 
 @pytest.mark.parametrize("kind", kinds_with(RunsToCompletion))
