@@ -347,6 +347,10 @@ def test_a_round_of_learning_converges(kind: str, format: str) -> None:
         skip=[
             "recreate:*:Model/*",  # a job starts over with a new Model, even if that Model has the same name and spec
             "*:8+*",  # the Model gets no metrics from a job that is deleted before its deployment is noticed
+            # In these steps, an edit waits for an offline node. A worker that has never served has no template to
+            # keep, so its lost pod comes back with the edit.
+            "delete-child:3:Pod/ns/a-inference-0",
+            "delete-child:8:Pod/ns/a-inference-0",
         ],
         sample="delete-child:2:Pod/ns/a-train-0 down:5 delete-child:6:Pod/ns/a-eval-0 rejected:8:3",
     )
