@@ -73,5 +73,5 @@ def test_the_added_kind_of_job_converges(monkeypatch: pytest.MonkeyPatch) -> Non
     setup = importlib.import_module("batch_inference").setup
     job = example("BatchInferenceJob", model={"name": "model"}, dataset={"name": "data"}, template=make.template())
     objects = [make.model("model"), make.dataset("data")]
-    # A finished job ignores edits, and workers without a port get no Service. A job does not take restored pods back.
-    assert_converges(setup, job, objects=objects, skip=["edit", "unreached", "restore"], budget=BUDGET)
+    # A finished job ignores edits, and workers without a port get no Service.
+    assert_converges(setup, job, objects=objects, skip=["edit", "unreached"], budget=BUDGET)
