@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
@@ -154,3 +156,22 @@ def test_a_child_that_is_rate_limited_after_a_fight_raises_no_key_error() -> Non
 
     example = {"apiVersion": "example.com/v1", "kind": "App", "metadata": {"name": "a"}}
     assert_converges(setup, example, skip=FAULTS.keys() - {"lag"})  # the garbage collector deletes what it creates
+
+
+def test_other_threads_can_read_the_time_while_a_simulation_starts_and_ends() -> None:
+    # A profiler stands in for the other thread. It runs around every call, so it cannot miss the critical moment.
+    errors: set[str] = set()
+
+    def read_time(*_: object) -> None:
+        try:
+            time.time()
+        except Exception as error:  # noqa: BLE001 - the assertion below reports the error
+            errors.add(repr(error))
+
+    profiler = sys.getprofile()
+    sys.setprofile(read_time)
+    try:
+        assert_converges(operator(lambda app, _: None), EXAMPLE, skip=["edit", *FAULTS])
+    finally:
+        sys.setprofile(profiler)
+    assert not errors
