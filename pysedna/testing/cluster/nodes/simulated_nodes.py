@@ -15,7 +15,7 @@ from informers.kinds import POD
 from pysedna.controller import Context, Manager, Result
 from pysedna.testing.cluster.nodes.node_keeper import OwnNode, node_labels
 from pysedna.testing.cluster.nodes.pod_lifecycle import sync_pod
-from pysedna.testing.cluster.statuses import write_pod_status
+from pysedna.testing.cluster.statuses import requeue_at, write_pod_status
 from pysedna.testing.node_options import NodeOptions
 
 HOST_IP = "127.0.0.1"
@@ -79,7 +79,7 @@ class PodRunner:
         except NotFoundError:
             self._forget(key)
             return None
-        return None if found.wake is None else Result(requeue_after=max(0.0, found.wake - self._now()))
+        return None if found.wake is None else requeue_at(found.wake, self._now())
 
     def _state_of(self, pod: Object) -> tuple[str, Mapping[str, float]]:
         with self._lock:

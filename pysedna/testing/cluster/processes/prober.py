@@ -27,6 +27,7 @@ from pysedna.testing.cluster.processes.probes import (
 )
 from pysedna.testing.cluster.processes.process import SHIM
 from pysedna.testing.cluster.processes.runs import ContainerRun
+from pysedna.testing.cluster.statuses import requeue_at
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +68,7 @@ class Prober:
         if not after:
             return None
         self._tallies[key] = after
-        return Result(requeue_after=max(0.0, min(tally.due for tally in after.values()) - time.time()))
+        return requeue_at(min(tally.due for tally in after.values()), time.time())
 
     def _targets(self, key: ObjectKey) -> list[ProbeTarget]:
         """Return the probes that are currently active for a pod. A pod that is being deleted is not probed."""

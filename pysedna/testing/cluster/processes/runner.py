@@ -20,7 +20,7 @@ from pysedna.testing.cluster.processes.options import ProcessOptions
 from pysedna.testing.cluster.processes.pod_processes import PodProcesses
 from pysedna.testing.cluster.processes.pods import PodStep, sync_pod
 from pysedna.testing.cluster.processes.runs import REJECTED, ContainerRun, run_from_status, with_probes
-from pysedna.testing.cluster.statuses import write_pod_status
+from pysedna.testing.cluster.statuses import requeue_at, write_pod_status
 
 _SOON = 0.05
 _STOP_SECONDS = 2.0  # the grace period of all pods when the cluster stops
@@ -98,7 +98,7 @@ class ProcessRunner:
         except NotFoundError:
             self._forget(key)
             return None
-        return None if step.wake is None else Result(requeue_after=max(0.0, step.wake - time.time()))
+        return None if step.wake is None else requeue_at(step.wake, time.time())
 
     def processes_of(self, key: ObjectKey) -> PodProcesses | None:
         """Return the processes of a pod, or None if this runner does not track the pod."""

@@ -125,3 +125,13 @@ def test_nothing_is_remembered_of_a_pod_that_is_gone() -> None:
     pods.pod = None
     node.sync()
     assert node.runner._known == {}
+
+
+def test_a_pod_starts_although_the_clock_was_set_back_for_a_moment() -> None:
+    pods, year = Pods(), 365 * 86400
+    node = Node(pods, NodeOptions())
+    node.sync()
+    result = node.sync(after=-year)
+    assert result == Result(requeue_after=5)
+    node.sync(after=year + 5)
+    assert pods.container["ready"]
