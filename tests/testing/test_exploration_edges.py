@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import logging
 import sys
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
@@ -175,3 +177,13 @@ def test_other_threads_can_read_the_time_while_a_simulation_starts_and_ends() ->
     finally:
         sys.setprofile(profiler)
     assert not errors
+
+
+def test_the_error_of_an_older_thread_is_logged_and_does_not_fail_the_check(caplog: pytest.LogCaptureFixture) -> None:
+    def fail() -> None:
+        logging.getLogger("informers.unrelated").error("a handler has failed", exc_info=KeyError("unrelated"))
+
+    with ThreadPoolExecutor(1) as background:
+        background.submit(lambda: None).result()  # starts the thread
+        assert_converges(operator(lambda app, _: background.submit(fail).result()), EXAMPLE, skip=["edit", *FAULTS])
+    assert "a handler has failed" in caplog.messages
