@@ -232,7 +232,11 @@ def test_a_namespace_is_deleted_after_its_content(api: RawClient, core: str, map
 
 @pytest.mark.slow
 @pytest.mark.needs_cluster
-def test_the_pods_of_a_namespace_are_deleted_before_its_other_objects(api: RawClient, core: str, maps: str) -> None:
+def test_the_pods_of_a_namespace_are_deleted_before_its_other_objects(
+    api: RawClient, core: str, maps: str, server_version: tuple[int, int]
+) -> None:
+    if server_version < (1, 33):
+        pytest.skip("on older servers, the feature gate OrderedNamespaceDeletion is off")
     api.create(maps, {"metadata": {"name": "a"}})
     body = bound_pod()
     body["metadata"]["finalizers"] = [FINALIZER]
