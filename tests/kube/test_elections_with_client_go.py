@@ -29,6 +29,7 @@ from pysedna.testing import ControlPlane, install_webhooks
 from pysedna.testing.control_plane.users import User
 from tests.kube.serving_certificate import serving_certificate
 from tests.leaderelection.election_runs.judge import judge
+from tests.leaderelection.election_runs.play import expect_leader_among
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow, pytest.mark.timeout(900)]  # the first build compiles client-go
 
@@ -118,10 +119,7 @@ class Election:
 
     def expect(self, *processes: Process) -> None:
         """One of these must lead within the documented time from now on. Wait until it does."""
-        seen = len(self.log.entries())
-        names = [process.name for process in processes]
-        self._driver("due", detail=" ".join(names))
-        self.log.wait_for("act", *names, seen=seen)
+        expect_leader_among([process.name for process in processes], self._driver, self.log)
 
     def let_renew(self) -> None:
         """Wait until the Lease was renewed a few times, so that all processes have had time to react."""

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from examples.network_partition.election import Election
-from examples.network_partition.log import Entry
+from examples.network_partition.log import Entry, Log, Reader
 from examples.network_partition.process import Process
 from leaderelection import Config
 from tests.leaderelection.election_runs.judge import judge
@@ -20,6 +20,13 @@ from tests.leaderelection.election_runs.schedule import Fault, Kind, generate
 
 CONFIG = Config(lease_duration=3, renew_deadline=2, retry_period=0.4)
 SEATS = ("a", "b", "c")
+
+
+def expect_leader_among(names: Sequence[str], log: Log, reader: Reader) -> None:
+    """Log that one of these candidates must soon lead, and wait for an act whose time is after that entry."""
+    log("due", detail=" ".join(names))
+    # A candidate reads the clock before it logs an act, so each candidate may still log one act with an earlier time.
+    reader.wait_for("act", *names, seen=len(reader.entries()), count=len(names) + 1)
 
 
 class Run:
@@ -69,9 +76,7 @@ class Run:
     def expect_leader(self) -> None:
         """Note that nothing disturbs the election from now on, and wait until there is a leader."""
         self.reader.wait_for("serving", seen=self._server_seen)
-        seen = len(self.reader.entries())
-        self._log("due", detail=" ".join(process.name for process in self._candidates.values()))
-        self.reader.wait_for("act", seen=seen)
+        expect_leader_among([process.name for process in self._candidates.values()], self._log, self.reader)
 
     def _begin_at(self, seat: str, kind: Kind) -> Callable[[], None]:
         process, heal = self._candidates[seat], partial(self._network.heal, seat)
