@@ -67,6 +67,15 @@ class Node:
         )
 
 
+@dataclass
+class Victim:
+    """A serving site that was given a bad model."""
+
+    name: str
+    attempt: str
+    has_new_template: bool = False
+
+
 def older(history: list[T], age: int) -> T:
     return history[max(0, len(history) - 1 - age)]
 
@@ -79,7 +88,7 @@ class Fleet(RuleBasedStateMachine):
         self.nodes: dict[str, Node] = {}
         self.rollouts: list[Rollout | None] = [None]
         self.request: waves.Resume | None = None
-        self.victims = Counter[str]()  # for each attempt, the serving sites that were given a bad model
+        self.victims: list[Victim] = []
         for _ in range(sites):
             self.create_service()
         self.run(rounds=6)
@@ -95,12 +104,19 @@ class Fleet(RuleBasedStateMachine):
 
     @rule(index=SITES, template=TEMPLATES)
     def edit_service(self, index: int, template: str) -> None:
-        self.nodes[self.name(index)].template = template
+        """If a site has tried a new template together with the model, the template may have been at fault.
+
+        So a correction of that template gives the model another chance.
+        """
+        name = self.name(index)
+        if template != self.nodes[name].template:
+            self.victims = [each for each in self.victims if not (each.name == name and each.has_new_template)]
+        self.nodes[name].template = template
 
     @rule(template=TEMPLATES)
     def edit_all_services(self, template: str) -> None:
-        for node in self.nodes.values():
-            node.template = template
+        for index in range(len(self.nodes)):
+            self.edit_service(index, template)
 
     @rule()
     def create_service(self) -> None:
@@ -182,7 +198,11 @@ class Fleet(RuleBasedStateMachine):
         is_counted = rollout is not None and name not in rollout.skipped and isinstance(site.stage, OnTrial)
         if site.ticket is not None and node.serves and node.pod == node.live and is_counted:
             node.is_down_for_rollout = True
-            self.victims[site.ticket.attempt] += changes_model and "good" not in spec_hash
+            if changes_model and "good" not in spec_hash:
+                self.victims.append(Victim(name, site.ticket.attempt))
+        if site.good is not None and spec_hash.split("-")[0] != site.good.spec_hash.split("-")[0]:
+            for victim in self.victims:
+                victim.has_new_template |= victim.name == name
         node.live = spec_hash
 
     @rule(rounds=st.integers(1, 6))
@@ -204,7 +224,7 @@ class Fleet(RuleBasedStateMachine):
 
     @invariant()
     def a_bad_model_stops_only_one_site_in_each_attempt(self) -> None:
-        assert max(self.victims.values(), default=0) <= 1
+        assert max(Counter(each.attempt for each in self.victims).values(), default=0) <= 1
 
     def teardown(self) -> None:
         """A good model reaches every site that is online and not paused, once the user has skipped the stuck sites."""
