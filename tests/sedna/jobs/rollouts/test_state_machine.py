@@ -10,6 +10,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import TypeVar
 
+import pytest
 from hypothesis import Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
@@ -249,3 +250,23 @@ class Fleet(RuleBasedStateMachine):
 
 Fleet.TestCase.settings = settings(stateful_step_count=50, phases=[Phase.generate])  # shrinking takes minutes
 TestFleet = Fleet.TestCase
+
+
+@pytest.mark.parametrize(("template", "trials"), [("t1", 1), ("t2", 2)], ids=["old template", "new template"])
+def test_an_edit_of_the_failed_service_allows_one_more_trial_only_if_its_template_was_new(
+    template: str, trials: int
+) -> None:
+    fleet = Fleet()
+    fleet.start(sites=5, limit=3, has_cache=True)
+    fleet.edit_model("crash1")
+    fleet.edit_service(0, template)
+    fleet.run(rounds=20)
+
+    fleet.edit_service(0, "t3")
+    fleet.run(rounds=20)
+
+    used = {(name, site.ticket) for name, node in fleet.nodes.items() for site in node.records if site.ticket}
+    assert len(used) == trials
+    assert fleet.rollouts[-1] is not None
+    assert fleet.rollouts[-1].halt is not None
+    assert all(node.serves for node in fleet.nodes.values())
