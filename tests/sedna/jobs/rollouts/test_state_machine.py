@@ -235,7 +235,7 @@ class Fleet(RuleBasedStateMachine):
         for node in self.nodes.values():
             node.is_broken, node.template = False, "t3"
         reachable = [node for node in self.nodes.values() if node.is_online and not node.is_paused]
-        for _ in range(150):
+        for _ in range(70 + 10 * len(self.nodes)):  # with one place, the sites go one after the other
             self.run(rounds=1)
             rollout = self.rollouts[-1]
             assert rollout is not None
