@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import copy
 import os
+from contextlib import ExitStack
 from types import SimpleNamespace
 from typing import Any
 from unittest import mock
@@ -22,7 +23,7 @@ from informers.errors import ConflictError, InvalidError, RequestTimeout, Servic
 from pysedna.sedna.jobs import KeepsRunning, RunsToCompletion, add_job_controller
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import read_job
-from pysedna.sedna.jobs.reconcile import controller
+from pysedna.sedna.jobs.reconcile import controller, sites
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.kinds import JOB_KINDS
@@ -53,8 +54,9 @@ class Machine(RuleBasedStateMachine):
         self.managers: list[Any] = []
         self.foreign: dict[tuple[Any, str], Any] = {}
         wall_clock = SimpleNamespace(time=lambda: 2e9 + sum(manager.clock.now() for manager in self.managers))
-        self._patch = mock.patch.object(controller, "time", wall_clock)  # for the pause after a pod has failed
-        self._patch.start()
+        self._patches = ExitStack()
+        for module in (controller, sites):  # both compare the time with times that an earlier manager has stored
+            self._patches.enter_context(mock.patch.object(module, "time", wall_clock))
 
     def begin(self, kinds: Any) -> None:
         """Create a job of each name, and start the managers of their kinds."""
@@ -111,7 +113,7 @@ class Machine(RuleBasedStateMachine):
         try:
             self.everything_settles()
         finally:
-            self._patch.stop()
+            self._patches.close()
             for manager in self.managers:
                 manager.kill()
 
