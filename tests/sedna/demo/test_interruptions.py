@@ -47,6 +47,14 @@ def test_no_manager_outlives_the_demo(number: signal.Signals, code: int, tmp_pat
         os.close(descriptor)
 
 
+def read_terminal(descriptor: int) -> bytes:
+    """Return the next output of a terminal, or b"" if the program in the terminal has ended."""
+    try:
+        return os.read(descriptor, 65536)
+    except OSError:  # Linux reports EIO instead of the end of the file
+        return b""
+
+
 @pytest.mark.slow
 def test_the_demo_redraws_its_picture_in_a_terminal() -> None:
     ours, theirs = pty.openpty()
@@ -55,13 +63,12 @@ def test_the_demo_redraws_its_picture_in_a_terminal() -> None:
         os.close(theirs)
         seen = b""
         while b"faults-train-1" not in seen or b"Running" not in seen:
-            seen += os.read(ours, 65536)
+            more = read_terminal(ours)
+            assert more, f"the demo ended early, after this output:\n{seen[-20_000:].decode(errors='replace')}"
+            seen += more
         demo.send_signal(signal.SIGINT)
-        try:
-            while True:
-                seen += os.read(ours, 65536)
-        except OSError:
-            pass  # the other end is closed: the demo has ended
+        while more := read_terminal(ours):
+            seen += more
     os.close(ours)
     assert re.search(rb"\x1b\[\d*A", seen), "the picture is drawn over"
     assert demo.returncode == 130
