@@ -82,7 +82,8 @@ class Process:
     def _listen(self) -> None:
         # Use this exit code if the helper process (the shim) is killed before it reports the container's exit code.
         end: dict[str, Any] = {"exit_code": _KILLED}
-        with self._shim:
+        # A command that was sent after the shim had exited is still in the buffer, so closing the pipe can fail.
+        with suppress(BrokenPipeError), self._shim:
             for line in cast(IO[str], self._shim.stdout):
                 message = json.loads(line)
                 if "started" in message:

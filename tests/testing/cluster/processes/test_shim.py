@@ -8,7 +8,9 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 import time
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -29,20 +31,22 @@ def address_of(directory: Path) -> str:
     return loopback_address(PODS, str(directory), ())
 
 
-def run(directory: Path, *argv: str, node_dies: bool = False, **changes: Any) -> tuple[list[dict[str, Any]], str]:
-    """What the shim reports about a command, and its log. The node dies when the command has written the file `pid`."""
-    log = directory / "log"
-    launch = {
+def launch_of(directory: Path, *argv: str) -> dict[str, Any]:
+    return {
         "argv": argv,
         "env": {"PATH": os.defpath},
         "cwd": "/",
-        "log": str(log),
+        "log": str(directory / "log"),
         "address": address_of(directory),
         "ports": str(directory),
         "memory": None,
         "mounts": None,
-        **changes,
     }
+
+
+def run(directory: Path, *argv: str, node_dies: bool = False, **changes: Any) -> tuple[list[dict[str, Any]], str]:
+    """What the shim reports about a command, and its log. The node dies when the command has written the file `pid`."""
+    log, launch = directory / "log", launch_of(directory, *argv) | changes
     with subprocess.Popen(SHIM, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as shim:
         assert shim.stdin is not None
         assert shim.stdout is not None
@@ -129,6 +133,22 @@ def test_nothing_is_left_of_a_container_that_cannot_start(tmp_path: Path, monkey
     with pytest.raises(OSError, match="file"):
         Process({}, tmp_path / "file/launch.json", print)
     assert [process.returncode for process in started] == [-9]
+
+
+def test_the_end_of_a_container_is_reported_if_a_stop_comes_just_after_its_exit(tmp_path: Path) -> None:
+    stopped, reported = threading.Event(), dict[str, Any]()
+
+    def report(fields: Mapping[str, Any]) -> None:
+        stopped.wait()  # keeps the exit unnoticed
+        reported.update(fields)
+
+    file = tmp_path / "launch.json"
+    process = Process(launch_of(tmp_path, "sh", "-c", "exit 3"), file, report)
+    os.waitid(os.P_PID, json.loads(file.read_text())["shim"], os.WEXITED | os.WNOWAIT)
+    process.stop(30)
+    stopped.set()
+    assert process.wait(60)
+    assert reported.get("exit_code") == 3
 
 
 @pytest.mark.parametrize("size", [10 << 20, (10 << 20) + 1])
