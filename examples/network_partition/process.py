@@ -52,6 +52,7 @@ class Process:
                     env=environment,
                     process_group=0,
                     text=True,
+                    bufsize=0,  # a buffer would keep a command for a program that has exited, and `close` would fail
                 )
 
         self._process = run(start)

@@ -1,14 +1,18 @@
 """The checks of `make demo-partition`. The tests that need root are in `test_elections_of_processes.py`."""
 
 import errno
+import subprocess
 import sys
+from collections.abc import Callable
 from contextlib import nullcontext
+from pathlib import Path
 
 import pytest
 
 from examples.network_partition import __main__ as demo
 from examples.network_partition.comparison import compare
-from examples.network_partition.log import Entry
+from examples.network_partition.log import Entry, Reader
+from examples.network_partition.process import Process
 from examples.network_partition.report import report
 from leaderelection import Config
 
@@ -91,3 +95,16 @@ def test_without_root_the_demo_says_so_before_it_starts_anything(
     output = capsys.readouterr()
     assert output.out == ""
     assert "Run this demo as root" in output.err
+
+
+def test_the_error_of_a_program_is_logged_if_a_command_comes_after_its_exit(tmp_path: Path) -> None:
+    def until_exit(start: Callable[[], subprocess.Popen[str]]) -> subprocess.Popen[str]:
+        program = start()
+        program.wait()
+        return program
+
+    process = Process("c1", ["sh", "-c", "echo no Lease; exit 3"], tmp_path / "log", until_exit)
+    process.say("too late")
+    process.end()
+    (entry,) = Reader(tmp_path / "log").entries()
+    assert (entry.what, entry.detail) == ("failed", "exit code 3: no Lease\n")
