@@ -71,7 +71,7 @@ class Cleanup:
         """
         owner, stored = self._owner.latest, self._children(applied)
         for child, kind in self._client.memory.unanswered.items():
-            if child not in stored and (obj := get_live(self._client.resource(kind), child.key)) is not None:
+            if (obj := get_live(self._client.resource(kind), child.key)) is not None:
                 stored[child] = Stored(obj, self._engine.kinds[kind].owns)
         children = [*stored.values()]
         self._deleter.update_references(children, children)

@@ -171,15 +171,15 @@ def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool
     return [*outside, *(child for child in inside if wave_of(child.id) >= Wave.WORKLOADS or child.id[:2] in defined)]
 
 
-def expects_late_children(ending: Ending, owner: Owner, *, has_unanswered_creation: bool) -> bool:
+def expects_late_children(ending: Ending, owner: Owner, *, has_unanswered_write: bool) -> bool:
     """Return whether we have to delete the children that appear after the cleanup.
 
     The server may carry out a create request long after the request has timed out on our side. After an opt-out, the
     garbage collector deletes no such child. After a deletion, it deletes the children inside the owner's namespace.
     If the cleanup has kept the outside children, a late child is kept too, but gets neither a label nor a warning.
 
-    :param has_unanswered_creation: whether a request to create a child outside the owner's namespace has timed out
+    :param has_unanswered_write: whether the creation or takeover of a child outside the namespace got no answer
     """
     if not owner.is_deleted:
         return True
-    return has_unanswered_creation and ending.deletion in (Deletion.CASCADE, Deletion.UNCONTRADICTED)
+    return has_unanswered_write and ending.deletion in (Deletion.CASCADE, Deletion.UNCONTRADICTED)

@@ -2,7 +2,7 @@
 
 The `Memory` of an object is changed only by reconciles of that object's key. It is dropped when a reconcile finds that
 the object is gone. A restart of the operator loses every `Memory`. The backoffs of failed writes then start again, and
-we no longer know which timed-out create requests may still succeed.
+we no longer know which timed-out writes may still succeed.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class Memory:
         self.searched_in_vain: set[tuple[str, str]] = set()
         """The kinds for which we have looked for children of an earlier operator, and found none. Saves requests."""
         self.unanswered: dict[ChildId, tuple[str, str]] = {}
-        """The children outside the owner's namespace that may still be created, although our create request failed.
+        """The children outside the owner's namespace that we tried to create or take over, without getting an answer.
 
         Each value is the (api_version, kind) of the child.
         """

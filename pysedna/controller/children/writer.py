@@ -143,11 +143,11 @@ class ChildWriter:
         try:
             return write, self._client.send(desired.kind, desired.id, write, quietly=quietly and write.last)
         except RequestError as error:
-            # A creation that timed out may still succeed, even after the owner is gone. This child cannot have an owner
-            # reference, so the garbage collector would not delete it. Remember to look for the child later.
+            # A write without an answer may have made the child ours, or may still do so. This child cannot have an
+            # owner reference, so the garbage collector would not delete it. Remember to look for the child later.
             if (
                 error.maybe_applied
-                and stored is None
+                and (stored is None or write.takes)
                 and not self._owner.latest.can_be_referenced(desired.id.key.namespace)
             ):
                 self._memory.unanswered[desired.id] = desired.kind

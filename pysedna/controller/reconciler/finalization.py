@@ -60,7 +60,7 @@ class Finalization:
             if owner.latest.is_deleted:
                 children.after_deletion(partial(self._cleanup.is_cascade, ending, seen()))
         # This comes before the release, because a request to remove our finalizer may succeed although it times out.
-        if expects_late_children(ending, owner.latest, has_unanswered_creation=bool(session.record.unanswered)):
+        if expects_late_children(ending, owner.latest, has_unanswered_write=bool(session.record.unanswered)):
             await_late_children(owner.obj, ending)
         with ReportFailure(owner, children, session, lets_go=not owner.latest.is_deleted):
             return self._release()

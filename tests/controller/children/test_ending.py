@@ -131,9 +131,9 @@ def test_only_an_opt_out_can_stand_in_for_the_proof_of_a_cascade(
 @pytest.mark.parametrize("deletion", Deletion)
 def test_late_children_are_expected_only_if_we_would_have_to_delete_them(deletion: Deletion) -> None:
     ending = Ending(deletion)
-    assert expects_late_children(ending, OWNER, has_unanswered_creation=False)
-    assert not expects_late_children(ending, DELETED, has_unanswered_creation=False)
-    assert expects_late_children(ending, DELETED, has_unanswered_creation=True) is (deletion not in (ORPHAN, UNKNOWN))
+    assert expects_late_children(ending, OWNER, has_unanswered_write=False)
+    assert not expects_late_children(ending, DELETED, has_unanswered_write=False)
+    assert expects_late_children(ending, DELETED, has_unanswered_write=True) is (deletion not in (ORPHAN, UNKNOWN))
 
 
 def test_the_namespace_of_a_child_that_is_kept_in_doubt_is_kept_too() -> None:

@@ -182,6 +182,27 @@ def test_a_child_whose_creation_had_no_answer_is_deleted_although_no_cache_has_i
     assert (app.get(), programs.client.stored(*ROLE)) == (None, ())
 
 
+@pytest.mark.parametrize(
+    ("applied", "how", "left"), [(True, "Background", 0), (False, "Background", 1), (True, "Orphan", 1)]
+)
+def test_the_server_decides_whether_a_child_whose_takeover_had_no_answer_is_ours(
+    app: App, programs: Programs, applied: bool, how: Any, left: int
+) -> None:
+    app.reconcile(naming([child(ROLE)]), ROLE, name="apps")
+    app.edit(APP, {"metadata": {"finalizers": None}})
+    app.client.resource(APP).delete(app.key)
+    programs.start(APP, naming([child(ROLE)]), owns=[ROLE], name="apps")
+    programs.settle()
+    programs.lag["ClusterRole"] = 0
+    restored = App(programs.client)
+    programs.client.fail_next("patch", "ClusterRole", RequestTimeout("no answer", maybe_applied=True), applied=applied)
+    programs.settle()
+    restored.client.resource(APP).delete(restored.key, propagation=how)
+    programs.settle()
+    assert len(programs.client.stored(*ROLE)) == left
+    assert restored.get() is None or restored.get().finalizers == ("orphan",)
+
+
 @pytest.mark.parametrize(("how", "left"), [("Background", 0), ("Orphan", 2)])
 def test_finalize_can_shut_children_down_one_by_one_unless_they_are_orphaned(
     app: App, programs: Programs, how: Any, left: int
