@@ -68,10 +68,6 @@ class Process:
         """Send the line that it waits for."""
         print(file=self._process.stdin, flush=True)
 
-    def kill(self) -> None:
-        """Send SIGKILL."""
-        self._process.kill()
-
     def is_running(self) -> bool:
         """Return whether the process has not exited."""
         return self._process.poll() is None

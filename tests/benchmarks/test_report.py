@@ -80,11 +80,11 @@ def test_a_partial_run_replaces_only_its_tables_and_only_on_the_same_machine(
         return {name: Table(title, "About.", stamp=f"`{name}`: 2026-01-01") for name in names}
 
     page = tmp_path / "page.md"
-    write_page(tables("Old", "latency", "shards", "busy"), page, is_trial=False)
+    write_page(tables("Old", "latency", "lists", "busy"), page, is_trial=False)
     page.write_text(page.read_text().replace("Measured on", machine))
-    write_page(tables("New", "shards"), page, is_trial=False)
+    write_page(tables("New", "lists"), page, is_trial=False)
     titles = [(name, text.split()[1]) for name, text in sections(page.read_text()).items()]
-    assert titles == [("latency", "Old"), ("shards", title), ("busy", "Old")]
+    assert titles == [("latency", "Old"), ("lists", title), ("busy", "Old")]
 
 
 def test_figures_have_three_significant_digits() -> None:

@@ -3,8 +3,10 @@
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import Self
 
+from informers import SharedInformer
 from leaderelection import Config
 from pysedna.controller import Controller, Manager
 from pysedna.controller.driver import Driver
@@ -84,6 +86,11 @@ def stepping(manager: Manager, controller: Controller) -> Iterator[Callable[[], 
 
 def deliver_events(controller: Controller) -> None:
     """Wait until a controller's caches and handlers have seen all changes so far."""
-    for informer in (cache.informer for cache in controller.caches):
-        eventually(informer.confirm, "the cache is up to date")
-        eventually(lambda: not any(each.pending for each in informer.status().handlers))  # noqa: B023 - called at once
+    for cache in controller.caches:
+        eventually(partial(_has_delivered_everything, cache.informer), "the handlers have seen all changes")
+
+
+def _has_delivered_everything(informer: SharedInformer) -> bool:
+    stored = {obj.key: obj.resource_version for source in informer._sources for obj in source.list().items}
+    cached = {obj.key: obj.resource_version for obj in informer.lister.list()}
+    return cached == stored and not any(handler.pending for handler in informer.status().handlers)

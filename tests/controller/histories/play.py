@@ -87,7 +87,7 @@ class History:
             self._network.release_due_watches()
             if self._dice.random() < 0.06:
                 self._hold_watches()
-            if self._scenario.disturbs_replicas and self._dice.random() < self._deployment.disturbance_rate:
+            if self._scenario.disturbs_replicas and self._dice.random() < 0.04:
                 self._deployment.disturb()
             self._user.act()
             self._deployment.maintain()

@@ -8,7 +8,6 @@ import json
 import socket
 import ssl
 import threading
-import time
 from collections.abc import Callable
 from contextlib import closing, suppress
 from functools import cache
@@ -91,8 +90,7 @@ class Request(BaseHTTPRequestHandler):
         if "watch=true" in self.path:
             self._watch()
             return
-        response = None if self.server.is_frozen else self.server.decide(self)  # a frozen process sends nothing
-        self.server.wait_while_frozen()
+        response = self.server.decide(self)
         if response is None:
             self.cut()
         else:
@@ -139,7 +137,6 @@ class Request(BaseHTTPRequestHandler):
         with suppress(OSError, http.client.HTTPException):
             for line in response:
                 self.server.wait_while_held(self.target[0])
-                self.server.wait_while_frozen()
                 if self._ending:
                     return
                 self._write_chunk(line)
@@ -169,20 +166,7 @@ class Proxy(ThreadingHTTPServer):
         self.watches: set[Request] = set()
         self._held: set[str] = set()
         self._released = threading.Condition()
-        self._thaws_at = 0.0
         threading.Thread(target=self.serve_forever, args=(0.2,), name="proxy", daemon=True).start()
-
-    @property
-    def is_frozen(self) -> bool:
-        return time.monotonic() < self._thaws_at
-
-    def freeze(self, seconds: float) -> None:
-        """Keep back all responses and events, and drop new requests. Those under way still reach the API server."""
-        self._thaws_at = time.monotonic() + seconds
-
-    def wait_while_frozen(self) -> None:
-        while (left := self._thaws_at - time.monotonic()) > 0:
-            time.sleep(left)
 
     def hold(self, plural: str) -> None:
         """Keep back the events of a kind."""

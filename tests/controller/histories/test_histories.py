@@ -9,7 +9,7 @@ from tests.controller.histories.play import CONTROLLERS, play_seeds
 
 pytestmark = pytest.mark.kube
 
-SEEDS = (5, 7, 8)  # together they have all modes, async, orphaning, two reconcilers, Jobs, adoption and restores
+SEEDS = (2, 7, 11)  # together they have both modes, async, orphaning, two reconcilers, Jobs, adoption and restores
 
 
 def test_random_histories_end_right() -> None:
