@@ -35,7 +35,7 @@ _FORMATS = {
 }
 _SUFFIX = re.compile(r"\.(onnx\.data\w*|ml(package|modelc)/.*|\w+)$", re.IGNORECASE)
 _CHECKPOINT = re.compile(r"checkpoint-\d+/")  # a folder with an intermediate state that was saved during training
-_SHARD = re.compile(r"-\d+-of-\d+")
+_PART = re.compile(r"-\d+-of-\d+")
 # Matches a precision between separators in a path: fp16, int8, quantized, O3, qint8_avx512, q4f16, Q4_K_M, UD-IQ2_XS...
 _PRECISION = re.compile(
     r"(?:^|[/._-])(?:(?:bf|fp?)(?:8|16|32)|u?int[48]|bnb4|quantized|o[1-4]|qu?int8\w*|(?:ud-)?[it]?q\d\w*)(?=[/._-]|$)",
@@ -101,7 +101,7 @@ def _in_one_precision(weights: Sequence[File]) -> set[File]:
     # "encoder".
     parts: dict[str, dict[str, list[File]]] = {}
     for file in weights:
-        name = _SHARD.sub("", _SUFFIX.sub("", file.path))
+        name = _PART.sub("", _SUFFIX.sub("", file.path))
         parts.setdefault(_PRECISION.sub("", name).lstrip("/"), {}).setdefault(name, []).append(file)
     needed: set[File] = set()
     for plain, variants in parts.items():

@@ -333,7 +333,7 @@ def test_a_cache_that_an_earlier_version_has_filled_is_used_and_stays_readable(h
 SMOL = "config.json model.safetensors pytorch_model.bin onnx/model.onnx onnx/model.onnx_data onnx/model_q4f16.onnx"
 SMOL += " onnx/model_fp16.onnx onnx/model_fp16.onnx_data onnx/model_qint8_avx512_vnni.onnx onnx/model_O3.onnx"
 QUANTIZED = "README.md m-Q4_K_M.gguf m-IQ3_XS.gguf m-f16.gguf"
-SHARDS = "Q8_0/m-Q8_0-00001-of-00002.gguf Q8_0/m-Q8_0-00002-of-00002.gguf"
+SPLIT = "Q8_0/m-Q8_0-00001-of-00002.gguf Q8_0/m-Q8_0-00002-of-00002.gguf"
 DENSE = "config.json model.safetensors 2_Dense/config.json 2_Dense/pytorch_model.bin"
 PARTS = "unet/model.safetensors unet/model.fp16.safetensors vae/model.fp16.safetensors model_head.safetensors"
 
@@ -349,11 +349,11 @@ PARTS = "unet/model.safetensors unet/model.fp16.safetensors vae/model.fp16.safet
         (SMOL, "*.json onnx/model_fp16.*", "onnx", "config.json onnx/model_fp16.onnx onnx/model_fp16.onnx_data"),
         (SMOL, "*.json onnx/model_fp61.*", "onnx", Failure.NO_FILES),
         (QUANTIZED, "", "gguf", Failure.AMBIGUOUS),
-        (f"{SHARDS} Q2_K/m-Q2_K.gguf", "", "gguf", Failure.AMBIGUOUS),
-        (f"{SHARDS} m-Q2_K.gguf", "", "gguf", Failure.AMBIGUOUS),
+        (f"{SPLIT} Q2_K/m-Q2_K.gguf", "", "gguf", Failure.AMBIGUOUS),
+        (f"{SPLIT} m-Q2_K.gguf", "", "gguf", Failure.AMBIGUOUS),
         (QUANTIZED, "m-Q4_K_M.gguf", "gguf", "m-Q4_K_M.gguf"),
-        (f"{QUANTIZED} {SHARDS}", "Q8_0", "gguf", SHARDS),
-        (SHARDS, "", "gguf", SHARDS),
+        (f"{QUANTIZED} {SPLIT}", "Q8_0", "gguf", SPLIT),
+        (SPLIT, "", "gguf", SPLIT),
         (PARTS, "", "safetensors", PARTS.replace("unet/model.fp16.safetensors ", "")),
         ("pytorch_model.bin tf_model.h5 vocab.txt", "", "pytorch", "pytorch_model.bin vocab.txt"),
         ("a.pt a.ckpt", "", "pt", "a.pt"),

@@ -1,4 +1,4 @@
-"""Runs pods to completion: each Batch starts one pod for each shard of its work."""
+"""Runs pods to completion: each Batch starts one pod for each part of its work."""
 
 from typing import Annotated, Any, Literal
 
@@ -14,7 +14,7 @@ MAX_BYTES = 4_000_000  # for all pods of a batch, so that one user cannot use up
 class BatchSpec(msgspec.Struct):
     template: PodTemplateSpec
     """The template of the pods. A change does not affect the pods that exist."""
-    shards: Annotated[int, msgspec.Meta(ge=1, le=1000), rule("self == oldSelf", "is immutable")] = 1
+    parts: Annotated[int, msgspec.Meta(ge=1, le=1000), rule("self == oldSelf", "is immutable")] = 1
     """The number of pods."""
 
 
@@ -25,7 +25,7 @@ class BatchStatus(Status):
 
 
 class Batch(CustomResource):
-    """Runs one pod for each shard, until all pods have succeeded or one has failed."""
+    """Runs one pod for each part, until all pods have succeeded or one has failed."""
 
     api_version = "example.com/v1"
     spec: BatchSpec
@@ -35,18 +35,18 @@ class Batch(CustomResource):
 CRD = crd(Batch, columns={"Phase": ".status.phase"}, max_name_length=59)
 
 
-def pod_of(batch: Batch, shard: int) -> dict[str, Any]:
-    """Return the pod for one shard."""
+def pod_of(batch: Batch, part: int) -> dict[str, Any]:
+    """Return the pod for one part."""
     template = to_json(batch.spec.template)
     metadata, spec = template.get("metadata", {}), template.get("spec", {})
-    variables = [{"name": "SHARD", "value": str(shard)}, {"name": "SHARDS", "value": str(batch.spec.shards)}]
+    variables = [{"name": "PART", "value": str(part)}, {"name": "PARTS", "value": str(batch.spec.parts)}]
     for container in spec.get("containers", ()):
         container["env"] = [*container.get("env", ()), *variables]
     return {
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {
-            "name": f"{batch.name}-{shard}",
+            "name": f"{batch.name}-{part}",
             "labels": metadata.get("labels"),
             "annotations": metadata.get("annotations"),
         },
@@ -72,7 +72,7 @@ def reconcile(batch: Batch, context: Context) -> None:
         status.succeeded = sorted({*status.succeeded, *(pod.name for pod in pods if phase_of(pod) == "Succeeded")})
         if any(phase_of(pod) == "Failed" for pod in pods):
             status.phase = "Failed"
-        elif len(status.succeeded) == batch.spec.shards:
+        elif len(status.succeeded) == batch.spec.parts:
             status.phase = "Succeeded"
     status.set("Ready", status.phase == "Succeeded", reason=status.phase)
     if status.phase == "Failed":
@@ -80,10 +80,10 @@ def reconcile(batch: Batch, context: Context) -> None:
 
     if status.phase in FINISHED:
         context.apply_children(pod for pod in pods if phase_of(pod) in FINISHED)  # keep their logs, and stop the rest
-    elif (size := batch.spec.shards * size_of(pod_of(batch, 0))) > MAX_BYTES:
+    elif (size := batch.spec.parts * size_of(pod_of(batch, 0))) > MAX_BYTES:
         raise TerminalError(f"the pods would take {size} bytes, but the limit is {MAX_BYTES}: use a smaller template")
     else:
-        done, desired = set(status.succeeded), (pod_of(batch, shard) for shard in range(batch.spec.shards))
+        done, desired = set(status.succeeded), (pod_of(batch, part) for part in range(batch.spec.parts))
         to_run = [pod for pod in desired if pod["metadata"]["name"] not in done]
         context.apply_children([*to_run, *(pod for pod in pods if pod.name in done)])
 

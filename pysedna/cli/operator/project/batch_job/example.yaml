@@ -3,7 +3,7 @@ kind: Batch
 metadata:
   name: resize-images
 spec:
-  shards: 3
+  parts: 3
   template:
     metadata:
       annotations:
@@ -12,4 +12,4 @@ spec:
       containers:
         - name: main
           image: busybox:1.37
-          command: [sh, -c, 'echo "shard $SHARD of $SHARDS"; sleep 10']
+          command: [sh, -c, 'echo "part $PART of $PARTS"; sleep 10']

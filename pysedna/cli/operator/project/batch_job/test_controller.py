@@ -14,7 +14,7 @@ def batch(*, seconds: str, exit_code: str = "0") -> dict[str, Any]:
         "apiVersion": "example.com/v1",
         "kind": "Batch",
         "metadata": {"name": "work", "namespace": "default"},
-        "spec": {"shards": 2, "template": template},
+        "spec": {"parts": 2, "template": template},
     }
 
 
