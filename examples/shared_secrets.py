@@ -25,7 +25,7 @@ CRD = crd(SharedSecret, namespaced=False)
 
 def reconcile(shared: SharedSecret, context: Context) -> None:
     secret = context.get(Secret, ObjectKey(SOURCE, shared.spec.secret_name))
-    selected = context.list(("v1", "Namespace"), selector=shared.spec.namespace_selector)
+    selected = context.list(("v1", "Namespace"), label_selector=shared.spec.namespace_selector)
     targets = [ObjectMeta(namespace=ns.name) for ns in selected if ns.name != SOURCE and not ns.deletion_timestamp]
     copies = [Secret(metadata=target, type=secret.type, data=secret.data) for target in targets] if secret else []
     context.apply_children(copies)  # and deletes all other copies

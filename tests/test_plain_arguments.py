@@ -56,13 +56,13 @@ def test_every_reader_takes_the_selector_of_a_spec(client: FakeClient, selector:
         selected, whole = factory.informer(MAP, label_selector=selector), factory.informer(MAP)
         factory.start()
         factory.wait_for_sync(30)
-        found += [selected.lister.list(), whole.lister.list(selector=selector)]
+        found += [selected.lister.list(), whole.lister.list(label_selector=selector)]
 
     def reconcile(key: object, context: Context) -> None:
-        found.extend([context.lister(MAP).list(), list(context.list(MAP, selector=selector))])
+        found.extend([context.lister(MAP).list(), list(context.list(MAP, label_selector=selector))])
 
     def setup(manager: Manager) -> None:
-        manager.controller("teams", MAP, reconcile, cache=CacheOptions(labels=selector))
+        manager.controller("teams", MAP, reconcile, cache=CacheOptions(label_selector=selector))
 
     reconcile_once(setup, client, "default/red")
     assert [{obj.name for obj in objects} for objects in found] == [expected] * 5

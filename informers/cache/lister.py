@@ -27,7 +27,7 @@ class Lister(Generic[ModelT]):
     >>> indexer = Indexer()
     >>> indexer.add(Object.from_dict({"metadata": {"namespace": "shop", "name": "a", "labels": {"app": "web"}}}))
     >>> pods = Lister(indexer)
-    >>> [pod.name for pod in pods.list(selector="app=web")]
+    >>> [pod.name for pod in pods.list(label_selector="app=web")]
     ['a']
     >>> pods.get("shop/b") is None
     True
@@ -85,19 +85,17 @@ class Lister(Generic[ModelT]):
             observer([] if obj is None else [obj])
         return None if obj is None else self._as_model(obj)
 
-    def list(self, *, selector: Labels = None, namespace: str | None = None) -> builtins.list[ModelT]:
+    def list(self, *, label_selector: Labels = None, namespace: str | None = None) -> builtins.list[ModelT]:
         """Return the cached objects.
 
-        :param selector: return only the objects whose labels match, such as ``"app=web"``; see `LabelSelector.of`
+        :param label_selector: return only the objects whose labels match, such as ``"app=web"``; see `LabelSelector.of`
         :param namespace: return only the objects of this namespace; None for all namespaces
         :raises SelectorError: the selector is invalid
         """
         namespace = self._begin_read(namespace)
         objects = self._indexer.list() if namespace is None else self._indexer.by_index(NAMESPACE_INDEX, namespace)
-        label_selector = LabelSelector.of(selector)
-        return self._decode(
-            objects if label_selector.empty else [obj for obj in objects if label_selector.matches(obj.labels)]
-        )
+        selector = LabelSelector.of(label_selector)
+        return self._decode(objects if selector.empty else [obj for obj in objects if selector.matches(obj.labels)])
 
     def keys(self) -> Keys:
         """Return the keys of all cached objects."""

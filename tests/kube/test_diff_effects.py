@@ -56,7 +56,7 @@ class Workload:
         def reconcile(owner: Json, context: Context) -> None:
             context.apply_children([child(self.kind, "db", spec=self.spec)] if self.spec else [])
 
-        only_ours = CacheOptions(namespaces=[self.namespace], fields="metadata.name=site")
+        only_ours = CacheOptions(namespaces=[self.namespace], field_selector="metadata.name=site")
         manager.reconciler(OWNER, reconcile, owns=[self.owns], cache=only_ours)
 
     def all(self, kind: tuple[str, str]) -> list[Object]:

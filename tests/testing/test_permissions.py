@@ -229,7 +229,7 @@ def test_running_manager_raises_the_error_that_stopped_the_manager() -> None:
 
 def test_the_search_for_unlabeled_children_keeps_to_the_name_that_is_permitted() -> None:
     def setup(manager: Manager) -> None:
-        owns = [Owns(("v1", "Secret"), fields="metadata.name=ca")]
+        owns = [Owns(("v1", "Secret"), field_selector="metadata.name=ca")]
         manager.reconciler(("example.com/v1", "App"), lambda app, context: reconciled.set(), owns=owns)
 
     reconciled, client = threading.Event(), FakeClient(kinds=[("example.com/v1", "App")])

@@ -48,10 +48,13 @@ def _search(client: ChildClient, kind: tuple[str, str]) -> Iterator[Object]:
     owns, cache = owned = client.owner.engine.kinds[kind]
     if cache.is_absent():
         return
-    labels = ",".join(filter(None, [f"!{tracking.CONTROLLER}", str(owns.labels or "")]))
+    labels = ",".join(filter(None, [f"!{tracking.CONTROLLER}", str(owns.label_selector or "")]))
     for namespace in _namespaces(client, kind):
         for listed in resource.iterate(
-            namespace=namespace or None, label_selector=labels, field_selector=cache.options.fields, metadata_only=True
+            namespace=namespace or None,
+            label_selector=labels,
+            field_selector=cache.options.field_selector,
+            metadata_only=True,
         ):
             is_candidate = owner.is_referenced_by(listed) and owned.trusts(listed.namespace, owner=owner.obj.key)
             child = get_live(resource, listed.key) if is_candidate else None

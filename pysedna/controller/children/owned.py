@@ -188,8 +188,14 @@ class OwnedKinds:
         return written
 
     def _watch(self, child: Owns) -> Watch:
-        selectors = ["" if self._adopt else f"{tracking.CONTROLLER}={self._reconciler}", str(child.labels or "")]
-        options = child.keywords() | {"labels": ",".join(filter(None, selectors)) or None, "managed_fields": True}
+        selectors = [
+            "" if self._adopt else f"{tracking.CONTROLLER}={self._reconciler}",
+            str(child.label_selector or ""),
+        ]
+        options = child.keywords() | {
+            "label_selector": ",".join(filter(None, selectors)) or None,
+            "managed_fields": True,
+        }
         predicates = [any_of(pause_changed, keep_changed, all_of(*child.predicates))] if child.predicates else []
         kind = kind_of(child.kind)
         is_foreign = partial(_is_foreign, self._own_versions[kind])

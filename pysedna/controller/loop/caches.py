@@ -128,12 +128,12 @@ class Cache:
 
     @cached_property
     def label_selector(self) -> LabelSelector:
-        """The parsed `options.labels`."""
-        return LabelSelector.of(self.options.labels)
+        """The parsed `options.label_selector`."""
+        return LabelSelector.of(self.options.label_selector)
 
     @cached_property
     def _fields(self) -> FieldSelector:
-        return FieldSelector.of(self.options.fields)
+        return FieldSelector.of(self.options.field_selector)
 
 
 class CachedReader:
@@ -199,7 +199,7 @@ class CachedReader:
                 if cache.is_absent():
                     return []
                 if cache.has_all(namespace, selector):
-                    objects = cache.informer.lister.list(namespace=namespace, selector=selector)
+                    objects = cache.informer.lister.list(namespace=namespace, label_selector=selector)
                     self.seen_secrets.add(kind, *objects)
                     return objects
         raise CacheMiss

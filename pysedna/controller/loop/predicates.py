@@ -56,13 +56,13 @@ def field_changed(path: str) -> Predicate:
     return lambda event: _changed(event, lambda obj: (obj.uid, read(obj)))
 
 
-def label_selector(selector: Labels) -> Predicate:
+def label_selector(label_selector: Labels) -> Predicate:
     """Pass events of objects that match the selector. For an update, only the new state is checked.
 
-    :param selector: a string such as "app in (a,b),!x", or a mapping or model with matchLabels and matchExpressions
+    :param label_selector: text such as "app in (a,b),!x", or a mapping or model with matchLabels and matchExpressions
     :raises ValueError: the selector is invalid
     """
-    parsed = LabelSelector.of(selector)
+    parsed = LabelSelector.of(label_selector)
     return lambda event: parsed.matches(event.object.labels)
 
 

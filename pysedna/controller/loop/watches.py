@@ -33,9 +33,9 @@ class CacheOptions:
 
     `Watch` and `Owns` take the same keywords. Controllers that give the same options share a cache.
 
-    :param labels: a label selector, either a string such as ``"app=web"`` or the structured form used in specs. An
-        object that stops matching is removed from the cache
-    :param fields: a field selector such as ``"spec.nodeName=edge-1"``. The server supports only a few fields per kind
+    :param label_selector: either a string such as ``"app=web"`` or the structured form used in specs. An object that
+        stops matching is removed from the cache
+    :param field_selector: such as ``"spec.nodeName=edge-1"``. The server supports only a few fields per kind
     :param namespaces: the namespaces to cache, instead of the manager's namespaces. `ALL_NAMESPACES` means all
     :param metadata_only: fetch and cache the objects without spec, data and status
     :param managed_fields: keep metadata.managedFields, even if the client drops them
@@ -44,8 +44,8 @@ class CacheOptions:
         the kind, the controller again reconciles every object that it is responsible for
     """
 
-    labels: Labels = None
-    fields: Fields = None
+    label_selector: Labels = None
+    field_selector: Fields = None
     namespaces: Namespaces = None
     metadata_only: bool = False
     managed_fields: bool = False
@@ -53,8 +53,8 @@ class CacheOptions:
     optional: bool = False
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "labels", str(LabelSelector.of(self.labels, "labels")) or None)
-        FieldSelector.of(self.fields, "fields")
+        object.__setattr__(self, "label_selector", str(LabelSelector.of(self.label_selector)) or None)
+        FieldSelector.of(self.field_selector)
         as_namespaces(self.namespaces, "namespaces")
 
     @property

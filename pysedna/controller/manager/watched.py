@@ -36,8 +36,8 @@ class WatchedKinds:
         return self._informers.informer(
             watch.kind,
             namespace=self._namespaces if watch.namespaces is None else watch.namespaces,
-            label_selector=watch.labels,
-            field_selector=watch.fields,
+            label_selector=watch.label_selector,
+            field_selector=watch.field_selector,
             metadata_only=watch.metadata_only,
             managed_fields=watch.managed_fields,
             transform=watch.transform,

@@ -58,7 +58,7 @@ class Site:
         return lambda manager: manager.reconciler(OWNER, reconcile, owns=self.owns, cache=only_ours, **self.options)
 
     def cache(self, name: str) -> CacheOptions:
-        return CacheOptions(namespaces=[self.namespace], fields=f"metadata.name={name}")
+        return CacheOptions(namespaces=[self.namespace], field_selector=f"metadata.name={name}")
 
     def run(self, function: Function) -> None:
         reconcile_once(self.setup(function), self.client, f"{self.namespace}/site", rbac=False)

@@ -76,8 +76,8 @@ def reconcile_once(client: FakeClient, function: Callable[[Context], Any], **opt
     ("options", "gets", "lists"),
     [
         ({}, 0, 0),
-        ({"labels": "app=web"}, 2, 1),
-        ({"fields": "metadata.name=ours"}, 2, 2),
+        ({"label_selector": "app=web"}, 2, 1),
+        ({"field_selector": "metadata.name=ours"}, 2, 2),
         ({"namespaces": ["a"]}, 1, 1),
         ({"metadata_only": True}, 3, 2),
         ({"transform": broken}, 3, 2),
@@ -86,7 +86,7 @@ def reconcile_once(client: FakeClient, function: Callable[[Context], Any], **opt
 def test_options_change_the_cost_of_reads_but_not_their_results(fake, options, gets, lists):
     def read(context):
         found = [context.get(Secret, key) for key in ("a/ours", "b/other", "a/absent")]
-        return found, context.list(Secret), context.list(Secret, namespace="a", selector="app=web,!x")
+        return found, context.list(Secret), context.list(Secret, namespace="a", label_selector="app=web,!x")
 
     results, verbs = reconcile_once(fake, read, **options)
     secret = Secret({"a": b"b"})
@@ -97,10 +97,10 @@ def test_options_change_the_cost_of_reads_but_not_their_results(fake, options, g
 def test_async_reads_follow_the_same_rules(fake):
     async def read(context):
         found = [await context.get_async(SECRET, key) for key in ("a/ours", "b/other")]
-        found += [*await context.list_async(SECRET, selector="app=web"), *await context.list_async(SECRET)]
+        found += [*await context.list_async(SECRET, label_selector="app=web"), *await context.list_async(SECRET)]
         return [obj.name for obj in found]
 
-    result = reconcile_once(fake, lambda context: asyncio.run(read(context)), labels="app=web")
+    result = reconcile_once(fake, lambda context: asyncio.run(read(context)), label_selector="app=web")
     assert result == (["ours", "other", "ours", "ours", "other"], ["get", "list"])
 
 
@@ -118,7 +118,9 @@ def test_a_reconcile_reads_its_own_writes(fake, field):
     assert reconcile_once(fake, write_and_read) == (True, ["create", "get", "list"])
 
 
-@pytest.mark.parametrize("options", [{}, {"labels": "a=b"}, {"metadata_only": True}, {"transform": without_data}])
+@pytest.mark.parametrize(
+    "options", [{}, {"label_selector": "a=b"}, {"metadata_only": True}, {"transform": without_data}]
+)
 def test_create_or_update_uses_only_a_cache_that_has_the_whole_object(fake, options):
     def update(context):
         secrets = context.client.resource(SECRET)
@@ -161,7 +163,7 @@ def test_a_transform_does_not_affect_other_readers(fake, run):
 def test_a_watch_does_not_queue_objects_that_the_controller_does_not_select(fake, run):
     manager, runs = Manager(fake, name="m", http=None), Runs()
     watch = Watch(CONFIG_MAP, lambda obj: [ObjectKey("b", "other")])
-    controller = manager.controller("c", SECRET, runs, watches=[watch], cache=CacheOptions(labels="app=web"))
+    controller = manager.controller("c", SECRET, runs, watches=[watch], cache=CacheOptions(label_selector="app=web"))
     run(manager)
     eventually(lambda: runs)
     controller.enqueue(ObjectKey("", "last"), priority=-1000)

@@ -87,7 +87,7 @@ class World:
         return True
 
 
-@pytest.mark.parametrize("options", [{"labels": "app=web"}, {"fields": "spec.nodeName=edge"}])
+@pytest.mark.parametrize("options", [{"label_selector": "app=web"}, {"field_selector": "spec.nodeName=edge"}])
 def test_a_write_that_the_selector_excludes_is_waited_for_only_if_the_object_is_cached(options: dict[str, str]) -> None:
     world = World(**options)
     world.cache.indexer.replace([make_object("a", rv="4")])

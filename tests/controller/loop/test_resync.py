@@ -181,7 +181,7 @@ def test_an_object_whose_events_cancel_out_is_reconciled_as_deleted_if_a_reconci
 
 
 def test_a_reconciler_with_a_selector_gets_the_mapped_key_of_an_object_that_is_gone(scene: Scene) -> None:
-    options: dict[str, Any] = {"cache": CacheOptions(labels="team=a"), "watches": [Watch(SECRET, to_key)]}
+    options: dict[str, Any] = {"cache": CacheOptions(label_selector="team=a"), "watches": [Watch(SECRET, to_key)]}
     scene.manager.reconciler(MAP, lambda obj, context: None, **options)
     assert scene.start() == []
     scene.create(SECRET, "late")
@@ -200,7 +200,7 @@ def test_every_object_does_not_queue_all_keys_for_each_initial_event(
 
 def test_a_task_can_enqueue_while_the_cache_of_a_controller_is_catching_up(scene: Scene) -> None:
     has_asked = threading.Event()
-    controller = scene.manager.controller("maps", MAP, scene.reconcile, cache=CacheOptions(labels="!other"))
+    controller = scene.manager.controller("maps", MAP, scene.reconcile, cache=CacheOptions(label_selector="!other"))
     scene.manager.task(MAP, lambda obj, context: (context.enqueue(), has_asked.set()))
     scene.deliver()
     controller.cache.informer.catch_up()

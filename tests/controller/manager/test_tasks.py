@@ -84,7 +84,7 @@ def test_a_task_ends_when_its_object_is_deleted(
 ) -> None:
     client, follower = FakeClient(app(finalizers=finalizers)), Follower()
     manager = Manager(client, name="m", http=None)
-    manager.task(APP, getattr(follower, style), cache=CacheOptions(labels="tier=1"))
+    manager.task(APP, getattr(follower, style), cache=CacheOptions(label_selector="tier=1"))
     with run(manager):
         assert follower.next() == "start first"
         assert client.resource(APP).get(KEY)["metadata"].get("finalizers", []) == finalizers

@@ -102,18 +102,18 @@ CASES: dict[str, tuple[Setup, set[str]]] = {
     ),
     "a watch of one name": (
         lambda manager: manager.controller(
-            "a", App, nothing, watches=[Watch(SECRET, lambda secret: [], fields="metadata.name=ca")]
+            "a", App, nothing, watches=[Watch(SECRET, lambda secret: [], field_selector="metadata.name=ca")]
         ),
         {READ, EVENTS, "get,list,watch secrets [ca]"},
     ),
     "a reconciler of one name": (
         lambda manager: manager.reconciler(
-            App, nothing, finalize=nothing, owns=[SECRET], cache=CacheOptions(fields="metadata.name=a")
+            App, nothing, finalize=nothing, owns=[SECRET], cache=CacheOptions(field_selector="metadata.name=a")
         ),
         {"get,list,watch,patch apps [a]", EVENTS, f"{STATUS} [a]", f"{BLOCK} [a]", f"{CHILD} secrets"},
     ),
     "a child of one name": (
-        lambda manager: manager.reconciler(App, nothing, owns=[Owns(SECRET, fields="metadata.name=ca")]),
+        lambda manager: manager.reconciler(App, nothing, owns=[Owns(SECRET, field_selector="metadata.name=ca")]),
         {READ, EVENTS, STATUS, BLOCK, f"{CHILD} secrets [ca]"},
     ),
     "the events of a cluster-scoped kind are in the default namespace": (

@@ -36,7 +36,7 @@ def snapshot(client: FakeClient, owner: Object) -> ChildSet:
     with SharedInformerFactory(client) as factory:
 
         def cache_of(watch: Watch) -> Cache:
-            return Cache(MAP, watch, factory.informer(MAP, label_selector=watch.labels, managed_fields=True))
+            return Cache(MAP, watch, factory.informer(MAP, label_selector=watch.label_selector, managed_fields=True))
 
         kinds = OwnedKinds(
             "test", [Owns(MAP)], cache_of(Watch(MAP, own_key)), adopt=False, enqueue=lambda key: None, cache_of=cache_of

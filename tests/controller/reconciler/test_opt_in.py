@@ -334,10 +334,10 @@ def test_an_object_that_is_not_managed_does_not_count_as_paused(programs: Progra
 @pytest.mark.parametrize(
     ("selector", "finalize", "warns"),
     [
-        ({"labels": "backup"}, None, False),
-        ({"labels": "backup"}, lambda *_: None, True),
-        ({"fields": "status.phase=Running"}, lambda *_: None, True),
-        ({"fields": "metadata.name=a,metadata.namespace!=b"}, lambda *_: None, False),
+        ({"label_selector": "backup"}, None, False),
+        ({"label_selector": "backup"}, lambda *_: None, True),
+        ({"field_selector": "status.phase=Running"}, lambda *_: None, True),
+        ({"field_selector": "metadata.name=a,metadata.namespace!=b"}, lambda *_: None, False),
     ],
 )
 def test_a_selector_that_can_strand_a_finalizer_causes_a_warning(

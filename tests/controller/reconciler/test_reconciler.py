@@ -423,7 +423,7 @@ def test_none_and_other_spellings_of_a_value_cause_no_request(world: World) -> N
 
 
 def test_a_child_that_its_cache_would_not_select_is_refused(world: World) -> None:
-    world.start(applying(lambda size: [child(MAP)]), Owns(MAP, labels="tier=web"))
+    world.start(applying(lambda size: [child(MAP)]), Owns(MAP, label_selector="tier=web"))
     assert "its labels must match" in world.status()["conditions"][0]["message"]
 
 

@@ -342,8 +342,8 @@ def test_the_lister_finds_by_key_selector_namespace_and_index(informers):
     lister = informer.lister
     assert lister.get("ns/a").key == ObjectKey("ns", "a")
     assert lister.get("ns/c") is None
-    assert len(lister.list(selector="app=x")) == 2
-    assert [str(obj.key) for obj in lister.list(selector="app=x", namespace="other")] == ["other/a"]
+    assert len(lister.list(label_selector="app=x")) == 2
+    assert [str(obj.key) for obj in lister.list(label_selector="app=x", namespace="other")] == ["other/a"]
     assert lister.list(namespace="nowhere") == []
     assert len(lister.by_index("app", "x")) == 2
 

@@ -90,7 +90,7 @@ def test_a_typed_lister_shares_the_cache_and_returns_copies():
         pods = factory.lister(Pod)
         factory.wait_for_sync(10)
         pods.get(KEY).spec.hostname = "changed"
-        assert [pod.spec.hostname for pod in pods.list(namespace="default", selector="app=web")] == ["h"]
+        assert [pod.spec.hostname for pod in pods.list(namespace="default", label_selector="app=web")] == ["h"]
         assert pods.get("default/other") is None
         assert isinstance(factory.informer("v1", "Pod").lister.get(KEY), Object)
         assert len(factory.informers()) == 1

@@ -71,7 +71,7 @@ def claim_of_stale_pod(buggy: bool) -> Setup:
             leaves = ordinal(pod) >= op.obj.spec.nodes
             if not pod.deletion_timestamp and leaves != (mark in pod.annotations):
                 op.resource(POD).patch(pod.key, {"metadata": {"annotations": {mark: "true" if leaves else None}}})
-        for pod in op.context.list(POD, namespace=op.obj.namespace, selector=f"app={name}"):
+        for pod in op.context.list(POD, namespace=op.obj.namespace, label_selector=f"app={name}"):
             if pod.deletion_timestamp and mark in pod.annotations and op.obj.spec.delete_pvcs:
                 op.delete(CLAIM, f"data-{pod.name}")
 
