@@ -207,9 +207,9 @@ def one_stage_for_each_child(operator: Operator, count: int) -> None:
 @pytest.mark.parametrize("prepare", [unchanged, used_up_quota, rejected_successors, one_stage_for_each_child])
 def test_the_calls_of_a_reconcile_grow_linearly(prepare: Callable[[Operator, int], None]) -> None:
     calls = []
-    for count in (5, 25, 45):
+    for count in (5, 5, 25, 45):  # the first run also fills the caches of the standard library
         with running() as operator:
             operator.settle()
             prepare(operator, count)
             calls.append(count_calls(operator.reconcile))
-    assert calls[2] - calls[1] <= 1.03 * (calls[1] - calls[0])
+    assert calls[3] - calls[2] <= 1.03 * (calls[2] - calls[1])
