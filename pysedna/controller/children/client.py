@@ -42,6 +42,7 @@ class ChildClient:
         :param quietly: if the write is an apply, drop its watch event so that the event triggers no reconcile
         """
         self.owner.check_not_deleted_meanwhile()
+        self.owner.check_still_selected(ask_server=write.method == "delete")  # only a deletion cannot be undone
         resource, manager = self.resource(kind), write.manager or self._engine.name
         version = write.body["metadata"]["resourceVersion"]
         if write.method == "delete":

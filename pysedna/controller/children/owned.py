@@ -16,7 +16,7 @@ from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
-from informers import Event, GroupVersionKind, Object, ObjectKey, kind_of
+from informers import Event, GroupVersionKind, LabelSelector, Object, ObjectKey, kind_of
 from informers.objects import TRAITS
 from pysedna.controller.children import tracking
 from pysedna.controller.children.order import CRD
@@ -132,6 +132,18 @@ class OwnedKinds:
             return self._kinds[kind]
         except KeyError:
             raise ValueError(f"{self._reconciler} does not own {' '.join(kind)}: add it to owns") from None
+
+    @property
+    def owner_selector(self) -> LabelSelector:
+        """The label selector of the cache of the reconciled kind."""
+        return self._owners.label_selector
+
+    def has_lost(self, owner: Owner) -> bool:
+        """Return whether `owner` has left a cache that selects by label, so that another operator may have it now.
+
+        An owner that is being deleted never counts as lost, because its cleanup has to finish.
+        """
+        return not (self.owner_selector.empty or owner.is_deleted or self._owners.has(owner.obj.key))
 
     def is_loading(self) -> bool:
         """Return whether any cache is still loading children. A cache whose sync has failed does not count."""

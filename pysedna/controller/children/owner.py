@@ -61,6 +61,19 @@ class OwnerHandle:
         if self.latest.is_deleted and not self._was_deleted_at_start:
             raise Cancelled("the object has been deleted")
 
+    def check_still_selected(self, *, ask_server: bool) -> None:
+        """Raise Cancelled if the owner no longer matches the label selector of its cache.
+
+        Another operator may reconcile the owner now. This reconcile has an older spec, and would undo that work.
+
+        :param ask_server: also read the owner from the server, because the cache may not show the new labels yet
+        """
+        selector, is_lost = self.engine.kinds.owner_selector, self.engine.kinds.has_lost(self.latest)
+        if ask_server and not (is_lost or selector.empty or self.latest.is_deleted):
+            is_lost = (live := self.read_live()) is None or not selector.matches(live.labels)
+        if is_lost:
+            raise Cancelled(f"the object is gone, or no longer matches the label selector {str(selector)!r}")
+
     def check_alive(self) -> None:
         """Read the owner from the server, and raise Cancelled if it has been deleted since we obtained `latest`.
 

@@ -1,0 +1,103 @@
+"""An operator that selects its objects by label lets go of an object whose label moves it to another operator."""
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+
+from informers import ObjectKey
+from pysedna.controller import CacheOptions, Context, Owns
+from pysedna.testing import FakeClient
+from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, definition, job, naming
+from tests.controller.children.program import Programs
+
+OURS = CacheOptions(label_selector="!moved")
+MOVE = {"metadata": {"labels": {"moved": "true"}}}
+BEFORE = [child(MAP, "kept", data={"a": "1"}), child(MAP, "surplus"), job("migrate:1")]
+KEPT, SURPLUS, FIRST_JOB = BEFORE
+WRITES = {
+    "a creation": [*BEFORE, child(MAP, "new")],
+    "an update": [child(MAP, "kept", data={"a": "2"}), SURPLUS, FIRST_JOB],
+    "a deletion": [KEPT, FIRST_JOB],
+    "a replacement": [KEPT, SURPLUS, job("migrate:2")],
+}
+
+
+@pytest.fixture
+def programs() -> Iterator[Programs]:
+    with Programs(FakeClient(kinds=[definition()])) as programs:
+        yield programs
+
+
+@pytest.fixture
+def app(programs: Programs) -> App:
+    return App(programs.client)
+
+
+def changes_children(programs: Programs, app: App, desired: list[Json], meanwhile: Callable[[], object]) -> bool:
+    """Return whether a reconcile writes any child, if `meanwhile` happens before it applies `desired`."""
+
+    def reconcile(obj: Json, context: Context) -> None:
+        if "spec" in obj:
+            meanwhile()
+            programs.deliver_events()
+        context.apply_children(desired if "spec" in obj else BEFORE)
+
+    def versions() -> set[str]:
+        return {each.resource_version for kind in (MAP, JOB) for each in app.client.resource(kind).list()}
+
+    programs.start(APP, reconcile, owns=[MAP, Owns(JOB, replace=True)], cache=OURS)
+    programs.settle()
+    before = versions()
+    app.edit(APP, {"spec": {"edited": True}})
+    programs.settle()
+    return versions() != before
+
+
+@pytest.mark.parametrize("write", WRITES)
+@pytest.mark.parametrize("moves", [False, True], ids=["stays", "moves"])
+def test_a_reconcile_writes_children_only_while_its_object_is_in_the_cache(
+    programs: Programs, app: App, write: str, moves: bool
+) -> None:
+    assert changes_children(programs, app, WRITES[write], lambda: moves and app.edit(APP, MOVE)) != moves
+
+
+@pytest.mark.parametrize("write", ["a deletion", "a replacement"])
+def test_no_child_of_a_moved_object_is_deleted_even_if_the_watch_lags(programs: Programs, app: App, write: str) -> None:
+    def move_unseen() -> None:
+        programs.lag.setdefault(APP[1], int(app.get().resource_version))
+        app.edit(APP, MOVE)
+
+    assert not changes_children(programs, app, WRITES[write], move_unseen)
+
+
+def test_the_cleanup_of_a_deleted_object_goes_on_if_the_object_moves(programs: Programs, app: App) -> None:
+    def finalize(obj: Json, context: Context) -> None:
+        app.edit(APP, MOVE)
+        programs.deliver_events()
+
+    role = ("rbac.authorization.k8s.io/v1", "ClusterRole")
+    programs.start(APP, naming([child(role)]), owns=[role], finalize=finalize, cache=OURS)
+    programs.settle()
+    assert len(programs.client.stored(*role)) == 1
+    app.client.resource(APP).delete(app.key)
+    programs.settle()
+    assert (app.get(), len(programs.client.stored(*role))) == (None, 0)
+
+
+def test_an_object_that_opts_out_and_then_moves_is_forgotten_and_keeps_its_new_children(
+    programs: Programs, app: App
+) -> None:
+    forgotten: list[ObjectKey] = []
+    options: dict[str, Any] = {"manages": lambda obj: "off" not in obj.labels, "forget": forgotten.append}
+    programs.start(APP, naming([child(MAP)]), owns=[MAP], cache=OURS, **options)
+    programs.settle()
+    again = app.get(MAP).to_dict()
+    app.edit(APP, {"metadata": {"labels": {"off": "true"}}})
+    programs.settle()
+    forgotten.clear()
+    app.edit(APP, {"metadata": {"labels": {"off": None, "moved": "true"}}})
+    app.client.resource(MAP).create(again | {"metadata": again["metadata"] | {"uid": None, "resourceVersion": None}})
+    programs.settle()
+    assert app.get(MAP)
+    assert app.key in forgotten
