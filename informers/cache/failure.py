@@ -41,7 +41,7 @@ class FailureKind(Enum):
     CONNECTION = "connection"  # the connection could not be established, or was lost
     SHORT = "short"  # a watch ended immediately
     SILENT = "silent"  # a watch received nothing for too long
-    STALE = "stale"  # a list had an older resourceVersion than an earlier response
+    STALE = "stale"  # a list had no resourceVersion, although an earlier list had one
     OTHER = "other"
 
     @property

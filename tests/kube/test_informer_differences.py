@@ -83,17 +83,6 @@ CASES = {
         ],
         cached_there={"ns/a": "102"},
     ),
-    "a list is older than what was seen": Case(
-        acts=(FIRST_LIST, Act(stream=("write a", "write b"), end="error 410 expired"), Act(answer="old list")),
-        here=["add a-1@101 initial", "update a-1@102 was a-1@101", "add b-1@103"],
-        there=[
-            "add a-1@101 initial", "update a-1@102 was a-1@101", "add b-1@103",
-            "delete b-1@103 unknown", "update a-1@101 was a-1@102", "update a-1@102 was a-1@101", "add b-1@103",
-        ],
-        asked_here=["list '0'", "watch '101'", "list '103'", "list ''", "watch '103'"],
-        asked_there=["list '0' limit=500", "watch '101'", "list '103'", "watch '101'"],
-        traits={"client_stale": True},
-    ),
     "a list without a version": Case(
         acts=(FIRST_LIST, LOST, Act(answer="no version")),
         here=["add a-1@101 initial"],

@@ -31,7 +31,7 @@ MAPS = ("v1", "ConfigMap")
 BACKOFF = BackoffConfig(base=0.05, cap=1.0)
 STREAMED = ReflectorConfig(backoff=BACKOFF, watch_list=True)
 PAGED = ReflectorConfig(backoff=BACKOFF, page_size=3)
-STALE = ReflectorConfig(backoff=BACKOFF, prefer_stale=True)
+UNPAGED = ReflectorConfig(backoff=BACKOFF, page_size=0)
 PATIENCE = 60.0
 
 
@@ -162,7 +162,7 @@ def watched(own_control_plane: ControlPlane, names: list[str], widgets: tuple[st
     all_of_them = [
         Watched(client, MAPS, STREAMED, namespace=first),
         Watched(client, MAPS, PAGED, namespace=first, label_selector="app=x"),
-        Watched(client, MAPS, STALE, namespace=names[1]),
+        Watched(client, MAPS, UNPAGED, namespace=names[1]),
         Watched(client, MAPS, STREAMED, namespace=names[1], metadata_only=True),
         Watched(client, widgets, STREAMED),
         Watched(client, widgets, PAGED),

@@ -12,13 +12,13 @@ from pysedna.testing import FakeClient
 
 def test_a_repeated_continue_token_falls_back_to_an_unpaged_list():
     core = ReflectorCore(ReflectorConfig(watch_list=False), random=lambda: 0.0)
-    assert core.next(0.0) == RequestList("", None, 500, None)
+    assert core.next(0.0) == RequestList(500, None)
     assert core.on_page(0.0, "10", "token") is Reaction.COLLECT
-    assert core.next(0.0) == RequestList("", None, 500, "token")
+    assert core.next(0.0) == RequestList(500, "token")
     assert core.on_page(0.0, "10", "token") is Reaction.STALE
     assert core.failure is not None
     assert "same continue token twice" in core.failure.message
-    assert core.next(0.0) == RequestList("", None, None, None)
+    assert core.next(0.0) == RequestList(None, None)
     # and where the list in one piece comes in such pages too, it is not asked for in a loop
     assert core.on_page(0.0, "10", "token") is Reaction.COLLECT
     assert isinstance(core.next(0.0), RequestList)

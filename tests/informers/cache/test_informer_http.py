@@ -139,20 +139,19 @@ def test_a_crd_may_be_installed_removed_and_reinstalled(cluster, factory, record
     crds.delete(name)
 
 
-def test_paged_streamed_and_stale_lists_give_the_same_objects(cluster, config_map, namespace):
+def test_paged_and_streamed_lists_give_the_same_objects(cluster, config_map, namespace):
     maps = cluster.client.resource("v1", "ConfigMap")
     for number in range(7):
         maps.create(config_map(f"page-{number}", test="pages"))
     source = maps.list_watch(namespace=namespace, label_selector="test=pages")
     found = []
-    paged, stale = ReflectorConfig(page_size=2), ReflectorConfig(prefer_stale=True)
-    for reflector_config in (ReflectorConfig(watch_list=True), paged, stale):
+    for reflector_config in (ReflectorConfig(watch_list=True), ReflectorConfig(page_size=2)):
         informer = SharedInformer(source, reflector_config=reflector_config)
         informer.start()
         informer.wait_for_sync(TIMEOUT)
         found.append([obj.to_dict() for obj in sorted(informer.lister.list(), key=lambda obj: obj.key)])
         assert informer.stop(10)
-    assert found[0] == found[1] == found[2]
+    assert found[0] == found[1]
     assert len(found[0]) == 7
 
 

@@ -108,15 +108,13 @@ class Session:
 
     patience = 600  # looks before something is taken for wrong, a second of the clock each
 
-    def __init__(
-        self, *, watch_list: bool, server: bool, page_size: int, stale: bool, resync: float, batches: bool
-    ) -> None:
+    def __init__(self, *, watch_list: bool, server: bool, page_size: int, resync: float, batches: bool) -> None:
         self.clock, self.cleanup = FakeClock(), ExitStack()
         self.threads = self.cleanup.enter_context(Threads())
         kind = RecordingListWatch if batches else OneByOneSource
         self.source = kind([pod("a"), pod("b", app="x")], watch_list=server, clock=self.clock)
         reflector_config = ReflectorConfig(
-            page_size=page_size, prefer_stale=stale, watch_list=watch_list,
+            page_size=page_size, watch_list=watch_list,
             backoff=BackoffConfig(base=0.2, cap=1.0), _short_watch=0.5, _not_found_cap=1.0,
             watch_timeout=15.0, _watch_grace=2.0, _initial_silence=3.0, _initial_total=20.0,
         )  # fmt: skip
@@ -230,7 +228,6 @@ class InformerMachine(RuleBasedStateMachine):
         watch_list=st.booleans(),
         server=st.booleans(),
         page_size=st.sampled_from([0, 1, 2, 500]),
-        stale=st.booleans(),
         resync=st.sampled_from([0.0, 5.0]),
         batches=st.booleans(),
     )
@@ -320,7 +317,7 @@ def play(seed: int) -> None:
     dice = random.Random(seed)
     session = Session(
         watch_list=dice.random() < 0.5, server=dice.random() < 0.7, page_size=dice.choice([0, 1, 2]),
-        stale=dice.random() < 0.5, resync=0.0, batches=dice.random() < 0.5,
+        resync=0.0, batches=dice.random() < 0.5,
     )  # fmt: skip
     steps: list[Callable[[], None]] = [
         *[lambda: session.write(dice.choice(NAMES), dice.choice("xy"))] * 4,

@@ -107,13 +107,6 @@ def test_pages_are_of_the_size_asked_for(store, reflect):
     assert "resource_version" not in source.requests("list")[0].options
 
 
-def test_a_list_may_be_stale_if_the_protocol_allows_it(store, reflect):
-    source = RecordingListWatch([pod("a")])
-    reflect(source, replace(PAGED, prefer_stale=True))
-    store.wait_equal(source)
-    assert source.requests("list")[0].options["resource_version"] == "0"
-
-
 def test_a_server_without_watch_list_is_listed(store, reflect):
     source = RecordingListWatch([pod("a")], watch_list=False)
     reflector = reflect(source)

@@ -66,32 +66,22 @@ def next_request(core: ReflectorCore, now: float) -> tuple[object, float]:
 
 
 def test_the_initial_list_is_streamed_consistently_first():
-    assert protocol().next(0) == RequestWatch("", 600, True, "NotOlderThan")
+    assert protocol().next(0) == RequestWatch("", 600, True)
 
 
 def test_by_default_a_list_is_consistent_and_paged():
-    assert ReflectorCore(ReflectorConfig(), random=lambda: 0.0).next(0) == RequestList("", None, 500, None)
-
-
-def test_a_list_that_accepts_stale_answers_is_unpaged_and_starts_from_the_last_version():
-    core = protocol(watch_list=False, prefer_stale=True)
-    assert core.next(0) == RequestList("0", None, None, None)
-    core.on_page(0, "10", None)
-    core.next(0)
-    core.on_error(0, InternalError("no"))
-    step, _ = next_request(core, 0)
-    assert step == RequestList("10", "NotOlderThan", None, None)
+    assert ReflectorCore(ReflectorConfig(), random=lambda: 0.0).next(0) == RequestList(500, None)
 
 
 def test_page_size_zero_lists_in_one_piece():
-    assert protocol(watch_list=False, page_size=0).next(0) == RequestList("", None, None, None)
+    assert protocol(watch_list=False, page_size=0).next(0) == RequestList(None, None)
 
 
 def test_pages_follow_each_other_without_a_version_until_the_last():
     core = protocol(watch_list=False, page_size=2)
     core.next(0)
     assert core.on_page(0, "7", "token") is Reaction.COLLECT
-    assert core.next(0) == RequestList("", None, 2, "token")
+    assert core.next(0) == RequestList(2, "token")
     assert core.on_page(0, "7", None) is Reaction.SNAPSHOT
     assert core.version == "7"
 
@@ -102,7 +92,7 @@ def test_an_expired_continue_token_restarts_the_list_once_unpaged():
     core.on_page(0, "7", "token")
     core.next(0)
     core.on_error(0, ExpiredError("old token"))
-    assert core.next(0) == RequestList("", None, None, None)
+    assert core.next(0) == RequestList(None, None)
     core.on_page(0, "8", "another token")  # a server that pages all the same
     core.next(0)
     core.on_error(0, ExpiredError("old token"))
@@ -116,7 +106,7 @@ def test_a_page_that_failed_transiently_is_retried_with_its_token():
     core.next(0)
     core.on_error(0, ServiceUnavailableError("later"))
     step, _ = next_request(core, 0)
-    assert step == RequestList("", None, 500, "token")
+    assert step == RequestList(500, "token")
 
 
 # ---- 410 and versions from the future
@@ -132,31 +122,6 @@ TOO_LARGE = [
     ServerTimeoutError("x", details={"causes": [{"message": "Too large resource version"}]}),
     ServerTimeoutError("Timeout: Too large resource version: 30, current: 20"),
 ]
-
-
-@pytest.mark.parametrize("error", TOO_OLD + TOO_LARGE, ids=str)
-def test_an_unusable_version_makes_the_next_list_consistent_at_once(error):
-    core = listed("10", prefer_stale=True)
-    core.next(0)
-    core.on_error(0, InternalError("drop the watch"))
-    step, now = next_request(core, 0)
-    assert step == RequestList("10", "NotOlderThan", None, None)
-    core.on_error(now, error)
-    assert core.next(now) == RequestList("", None, 500, None)
-    core.on_page(now, "20", None)
-    core.next(now)
-    core.on_error(now, InternalError("drop the watch"))
-    step, _ = next_request(core, now)
-    assert step == RequestList("20", "NotOlderThan", None, None), "success makes versions good again"
-
-
-def test_a_too_large_version_is_retried_after_the_servers_delay():
-    core = listed("10", prefer_stale=True)
-    core.next(0)
-    core.on_error(0, InternalError("drop the watch"))
-    _, now = next_request(core, 0)
-    core.on_error(now, ServerTimeoutError("Too large resource version", retry_after=1.0))
-    assert core.next(now) == Wait(1.0, core.failure.message)
 
 
 @pytest.mark.parametrize("established", [False, True])
@@ -185,23 +150,13 @@ def test_410_after_410_backs_off():
 
 @pytest.mark.parametrize("error", TOO_LARGE, ids=str)
 def test_a_watch_from_the_future_relists_consistently(error):
-    core = watching("10", prefer_stale=True)
+    core = watching("10")
     core.on_error(1, error)
     step, _ = next_request(core, 1)
-    assert step == RequestList("", None, 500, None)
+    assert step == RequestList(500, None)
 
 
 # ---- lists and time travel
-
-
-def test_a_list_older_than_the_last_seen_version_is_repeated_as_a_consistent_read():
-    core = listed("10", prefer_stale=True)
-    core.next(0)
-    core.on_error(0, InternalError("drop the watch"))
-    _, now = next_request(core, 0)
-    assert core.on_page(now, "9", None) is Reaction.STALE
-    step, now = next_request(core, now)
-    assert step == RequestList("", None, 500, None)
 
 
 def test_the_version_of_the_server_is_checked_after_every_interruption_but_not_after_a_list():
@@ -214,14 +169,13 @@ def test_the_version_of_the_server_is_checked_after_every_interruption_but_not_a
     assert ended.resumes
 
 
-@pytest.mark.parametrize("prefer_stale", [False, True])
 @pytest.mark.parametrize(("latest", "resumed"), [("9", False), ("10", True), ("11", True), ("", True), ("x", True)])
-def test_a_watch_is_not_resumed_on_a_server_that_went_back(latest, resumed, prefer_stale):
-    core = watching("10", prefer_stale=prefer_stale)
+def test_a_watch_is_not_resumed_on_a_server_that_went_back(latest, resumed):
+    core = watching("10")
     core.on_close(100)
     watch = core.next(100)
     assert core.may_resume(100, latest) is resumed
-    assert core.next(100) == (watch if resumed else RequestList("", None, 500, None))
+    assert core.next(100) == (watch if resumed else RequestList(500, None))
     assert (core.failure is None) is resumed
 
 
@@ -231,14 +185,6 @@ def test_a_consistent_list_may_go_back_because_etcd_was_restored():
     core.next(100)
     assert core.on_page(100, "3", None) is Reaction.SNAPSHOT
     assert core.version == "3"
-
-
-def test_versions_that_are_not_numbers_are_not_compared():
-    core = listed("a", prefer_stale=True)
-    core.next(0)
-    core.on_error(0, InternalError("drop the watch"))
-    _, now = next_request(core, 0)
-    assert core.on_page(now, "b", None) is Reaction.SNAPSHOT
 
 
 # ---- the streamed list
@@ -254,7 +200,7 @@ def test_the_streamed_list_is_complete_at_the_annotated_bookmark_and_the_stream_
     assert core.phase is Phase.WATCHING
     assert core.on_event(0, "ADDED", "61") is Reaction.APPLY
     core.on_close(10)
-    assert core.next(10) == RequestWatch("61", 10, False, None)
+    assert core.next(10) == RequestWatch("61", 10)
 
 
 @pytest.mark.parametrize(
@@ -329,17 +275,6 @@ def test_a_streamed_list_is_tried_again_after_a_passing_failure(error):
     assert now >= 0.8
 
 
-def test_an_expired_streamed_list_is_retried_as_a_consistent_read():
-    core = listed("10", prefer_stale=True)
-    core.watch_list = True
-    core.next(0)
-    core.on_error(0, InternalError("drop the watch"))
-    step, now = next_request(core, 0)
-    assert step == RequestWatch("10", 600, True, "NotOlderThan")
-    core.on_error(now, ExpiredError("old"))
-    assert core.next(now) == RequestWatch("", 600, True, "NotOlderThan")
-
-
 def test_a_forbidden_watch_is_reported_only_if_the_list_is_forbidden_too():
     core = protocol()
     core.next(0)
@@ -394,7 +329,7 @@ def test_a_watch_that_ended_normally_is_resumed_at_once_without_a_list(event):
     if event:
         core.on_event(1, "ADDED", event)
     core.on_close(300)
-    assert core.next(300) == RequestWatch(event or "10", 10, False, None)
+    assert core.next(300) == RequestWatch(event or "10", 10)
 
 
 def test_a_very_short_watch_without_events_relists_after_a_wait():
@@ -432,7 +367,7 @@ def test_a_watch_that_cannot_be_opened_is_tried_again_without_a_list(error):
     core, now = listed("10"), 0.0
     for _ in range(5):
         step, now = next_request(core, now)
-        assert step == RequestWatch("10", 10, False, None)
+        assert step == RequestWatch("10", 10)
         core.on_error(now, error)
     assert now > 0.8
 
@@ -452,13 +387,13 @@ def test_429_in_the_stream_waits_and_resumes():
     core.on_event(0, "ADDED", "11")
     core.on_error(5, TooManyRequestsError("slow", retry_after=7.0))
     assert core.next(5) == Wait(7.0, core.failure.message)
-    assert core.next(12) == RequestWatch("11", 10, False, None)
+    assert core.next(12) == RequestWatch("11", 10)
 
 
 def test_a_connection_that_broke_after_a_while_is_resumed_at_once():
     core = watching("10")
     core.on_error(20, ConnectionReset("cut"))
-    assert core.next(20) == RequestWatch("10", 10, False, None)
+    assert core.next(20) == RequestWatch("10", 10)
 
 
 def test_another_error_in_the_stream_relists_after_a_wait():

@@ -36,9 +36,7 @@ ERRORS = [
     TooManyRequestsError("throttled"),
     UnauthorizedError("unauthorized"),
 ]
-CONFIGS = st.builds(
-    ReflectorConfig, page_size=st.sampled_from([0, 500]), prefer_stale=st.booleans(), watch_list=st.booleans()
-)
+CONFIGS = st.builds(ReflectorConfig, page_size=st.sampled_from([0, 500]), watch_list=st.booleans())
 ANSWERS = st.one_of(
     st.sampled_from(ERRORS),
     st.sampled_from(["older", "same", "newer", "page"]),

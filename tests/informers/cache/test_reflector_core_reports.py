@@ -63,34 +63,19 @@ def test_a_failed_watch_is_closed_and_its_cause_is_reported(start, end, kind, te
     assert text in core.failure.message
 
 
-@pytest.mark.parametrize("streams", [False, True])
-def test_a_stale_list_is_reported_with_both_versions(streams):
-    core = watching("10", prefer_stale=True)
-    core.watch_list = streams
-    core.on_error(5, ExpiredError("too old"))
-    core.next(5)
-    if streams:
-        core.on_open(5)
-        core.on_event(5, "BOOKMARK", "9", initial_events_end=True)
-    else:
-        core.on_page(5, "9", None)
-    assert (core.phase, core.failure.kind) == (Phase.LISTING, FailureKind.STALE)
-    assert "version 9, which is older than 10" in core.failure.message
-
-
 @pytest.mark.parametrize("rejection", [BadRequestError("no"), ForbiddenError("no")])
 def test_a_rejected_stream_does_not_hide_the_earlier_failure(rejection):
-    core = protocol(prefer_stale=True)
+    core = protocol()
     fail(core, ExpiredError("too old"))
     fail(core, rejection)
     assert core.failure.kind is FailureKind.EXPIRED
 
 
-def test_a_later_page_is_requested_without_a_version_and_a_repeated_token_is_reported():
-    core = protocol(watch_list=False, prefer_stale=True)
+def test_a_repeated_token_is_reported():
+    core = protocol(watch_list=False)
     core.next(0)
     core.on_page(0, "10", "token")
-    assert core.next(0) == RequestList("", None, None, "token")
+    assert core.next(0) == RequestList(500, "token")
     core.on_page(0, "10", "token")
     assert "same continue token" in core.failure.message
 
@@ -110,7 +95,7 @@ def test_a_list_starts_over_if_its_second_page_cannot_be_used(end):
     core.on_page(5, "10", "token")
     core.next(5)
     end(core)
-    assert next_request(core, 5)[0] == RequestList("", None, 500, None)
+    assert next_request(core, 5)[0] == RequestList(500, None)
 
 
 @pytest.mark.parametrize(
@@ -166,8 +151,8 @@ def test_a_confirmed_cache_is_watched_from_the_newer_version_without_a_check(lat
 
 
 def test_an_unconfirmed_cache_lists_the_latest_state_and_keeps_its_age():
-    (core := watching(now=3, prefer_stale=True)).on_unconfirmed()
-    assert (core.next(5), core.current_at) == (RequestList("", None, 500, None), 3)
+    (core := watching(now=3)).on_unconfirmed()
+    assert (core.next(5), core.current_at) == (RequestList(500, None), 3)
 
 
 # ---- limits

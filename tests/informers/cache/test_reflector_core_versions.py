@@ -48,9 +48,8 @@ def test_versions_compare_as_numbers_of_any_length_or_not_at_all(version, than, 
     assert is_older(version, than) is older
 
 
-@pytest.mark.parametrize("consistent", [True, False])
-def test_a_list_without_a_version_is_stale_if_an_earlier_list_had_one(consistent):
-    core = watching("10", prefer_stale=not consistent)
+def test_a_list_without_a_version_is_stale_if_an_earlier_list_had_one():
+    core = watching("10")
     core.on_error(1, ExpiredError("too old"))
     step, now = asked(core, 1)
     assert isinstance(step, RequestList)

@@ -82,7 +82,7 @@ def test_a_watch_that_has_timed_out_is_resumed_at_once_and_is_a_failure_until_th
     core = watching("10")
     core.on_event(8, "BOOKMARK", "11")
     core.on_error(15, RequestTimeout("timed out while reading the response"))
-    assert core.next(15) == RequestWatch("11", 10, False, None)
+    assert core.next(15) == RequestWatch("11", 10)
     assert core.failure.kind is FailureKind.SILENT
     assert core.failure.message == "nothing received on the watch for 7 s"
     core.on_open(16)
@@ -110,7 +110,7 @@ def test_the_long_watch_of_a_streamed_list_is_replaced_by_a_short_watch_without_
     core.on_event(100, "BOOKMARK", "20", initial_events_end=True)
     assert core.deadline() == 107.5
     core.on_silence(107.5)
-    assert (core.next(107.5), core.failure) == (RequestWatch("20", 10, False, None), None)
+    assert (core.next(107.5), core.failure) == (RequestWatch("20", 10), None)
 
 
 def test_the_time_for_opening_a_watch_grows_with_each_failure():
@@ -127,7 +127,7 @@ def test_a_gateway_timeout_does_not_cause_a_list():
     core.on_close(10)
     core.next(10)
     core.on_error(10, ApiError("<html>Gateway Time-out</html>", status=504))
-    assert next_request(core, 10)[0] == RequestWatch("10", 10, False, None)
+    assert next_request(core, 10)[0] == RequestWatch("10", 10)
 
 
 @pytest.mark.parametrize("progress", [lambda core: core.on_event(31, "BOOKMARK", "11"), lambda core: renew(core, 40)])

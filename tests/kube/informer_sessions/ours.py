@@ -22,7 +22,6 @@ def protocol(script: Script, **options: Any) -> ReflectorConfig:
     """How the script wants our informer to ask, with waits as short as client-go is given."""
     config: dict[str, Any] = {
         "page_size": script.client_page,
-        "prefer_stale": script.client_stale,
         "watch_list": script.client_watch_list,
         "_initial_silence": 0.1,
         "_not_found_cap": 0.01,

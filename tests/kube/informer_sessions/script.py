@@ -37,8 +37,7 @@ class Act:
 
     `before` and `stream` hold writes: "write a" (create or change), "delete a", "recreate a" (both at once), and
     "compact" (the history up to now is forgotten). `answer` is one of the refusals above, or, for tests that name them,
-    "old list" (as it was two writes ago), "listed twice", "broken item" or "no version"; so is "restore 101" in
-    `before` (from a backup made at that version).
+    "listed twice", "broken item" or "no version"; so is "restore 101" in `before` (from a backup made at that version).
 
     In `stream` a write may be garbled on its way ("garble write a": half a line; "maim write a": JSON that is no
     object), and there are the `EXTRAS`; "stale a" is the event before the last one of that object, "nameless" an object
@@ -75,7 +74,6 @@ class Script:
     padding: int = 0
     client_watch_list: bool = True
     client_page: int = 500
-    client_stale: bool = False
 
     @property
     def garbled(self) -> list[str]:
@@ -121,7 +119,6 @@ def generate(seed: int) -> Script:
         padding=choose.choice([0, 0, 0, 300, 70_000]),
         client_watch_list=choose.random() < 0.6,
         client_page=choose.choice([0, 1, 2, 500]),
-        client_stale=choose.random() < 0.3,
     )
 
 

@@ -90,7 +90,7 @@ class Session:
     def _refuse(self, act: Act, request: Request) -> Answer | None:
         expired = refusal("410 expired")
         match act.answer:
-            case "" | "slow" | "old list" | "listed twice" | "broken item" | "no version":
+            case "" | "slow" | "listed twice" | "broken item" | "no version":
                 pass  # not refused; `_list` does what the words say
             case "truncated":
                 if request.verb == "list":
@@ -114,7 +114,7 @@ class Session:
     # ---- lists
 
     def _list(self, request: Request, act: Act) -> Answer:
-        page = self._page(request, self.world.lagging(2) if act.answer == "old list" else None)
+        page = self._page(request)
         items = page["items"] or []
         if act.answer == "listed twice":
             page["items"] = items * 2
@@ -129,10 +129,9 @@ class Session:
             return Answer(200, (body[:50], _PAUSE, body[50:]))
         return Answer(200, (body,))
 
-    def _page(self, request: Request, version: int | None = None) -> Body:
+    def _page(self, request: Request) -> Body:
         world, start = self.world, 0
-        if version is None:
-            version = world.lagging(self.script.lag) if request.version == "0" else world.head
+        version = world.lagging(self.script.lag) if request.version == "0" else world.head
         if request.continue_:
             version, start = (int(part) for part in request.continue_.split("-"))
         items = list(world.at(version).values())
