@@ -29,10 +29,7 @@ def no_stray_threads(living_threads: Callable[[], list[str]]) -> Iterator[None]:
     assert living_threads() == []
 
 
-# With a streamed list, the watch is open when an informer has synced, so a test can disturb it at once.
-FAST = ReflectorConfig(
-    backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0, _not_found_cap=0.01, watch_list=True
-)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0, _not_found_cap=0.01)
 
 
 @pytest.fixture

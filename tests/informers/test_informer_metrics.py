@@ -9,6 +9,7 @@ import pytest
 from informers.metrics import PrometheusInformerMetrics
 from informers.testing import FakeListWatch
 from tests.informers.events import pod
+from tests.support.waiting import eventually
 
 pytest.importorskip("prometheus_client")
 
@@ -34,8 +35,8 @@ def test_a_scrape_shows_the_informers_numbers(informers):
     assert value("informer_queued_items") == 0
     assert value("informer_store_resource_version") == 2
     assert value("informer_index_errors_total", index="x") == 2
-    assert value("reflector_watches_total") == 1
-    assert value("reflector_events_total") == 3
+    eventually(lambda: value("reflector_watches_total") == 1)
+    assert (value("reflector_lists_total"), value("reflector_events_total")) == (1, 0)
     assert value("reflector_failures_total") == 0
     handler = registration.statistics().name
     assert value("informer_handler_delivered_total", handler=handler) == 2

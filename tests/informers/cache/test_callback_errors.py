@@ -7,14 +7,13 @@ import threading
 
 import pytest
 
-from informers import BackoffConfig, ReflectorConfig, SharedInformer, SharedInformerFactory
+from informers import SharedInformer, SharedInformerFactory
 from informers.testing import FakeListWatch
 from pysedna.testing import FakeClient
+from tests.informers.conftest import FAST
 from tests.informers.events import pod
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
-
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0.0, watch_list=True)
 
 
 class WithoutText(Exception):

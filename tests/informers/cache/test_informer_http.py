@@ -14,7 +14,7 @@ from pysedna.testing.cluster import LocalCluster
 from tests.support.cluster import Cluster
 from tests.support.waiting import TIMEOUT, eventually
 
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), _not_found_cap=0.05, watch_list=True)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), _not_found_cap=0.05)
 
 
 @pytest.fixture(params=[False, True], ids=["pages", "streamed"])
@@ -205,7 +205,7 @@ def test_stop_ends_every_thread_at_once(cluster, living_threads):
 @pytest.mark.parametrize(
     "head", [b"", b"HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n{"], ids=["no answer", "half an answer"]
 )
-@pytest.mark.parametrize("reflector_config", [FAST, replace(FAST, watch_list=False)], ids=["streamed", "paged"])
+@pytest.mark.parametrize("reflector_config", [replace(FAST, watch_list=True), FAST], ids=["streamed", "paged"])
 def test_stop_ends_a_request_that_gets_no_answer(head, reflector_config):
     with socket.create_server(("127.0.0.1", 0)) as server:
         asked = threading.Event()

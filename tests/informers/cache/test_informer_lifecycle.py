@@ -80,6 +80,7 @@ def test_wait_for_ends_with_a_bookmark(source, informers):
     informer = informers(source)
     informer.start()
     informer.wait_for_sync(10)
+    source.wait_for_requests("watch", 1)
     source._version += 5  # another kind was written to
     hidden = pod("filtered-out", source.resource_version, "u")
     with pytest.raises(Timeout, match=r"timed out after 0 s waiting for ns/filtered-out at version 7"):
@@ -187,10 +188,10 @@ def test_fail_fast_does_not_raise_if_only_the_watch_is_forbidden(source, informe
 
 
 def test_a_sync_timeout_gives_the_reason(source, informers):
-    source.fail_next("watch", ConnectionRefused("nobody listens at http://127.0.0.1:1"), times=10**4)
+    source.fail_next("list", ConnectionRefused("nobody listens at http://127.0.0.1:1"), times=10**4)
     informer = informers(source, name="v1 Pod")
     informer.start()
-    source.wait_for_requests("watch", 2)
+    source.wait_for_requests("list", 2)
     with pytest.raises(SyncTimeout, match=r"v1 Pod did not sync within 0.01 s: nobody listens at http://127.0.0.1:1"):
         informer.wait_for_sync(0.01)
     source.clear_failures()
@@ -222,7 +223,7 @@ def test_wait_for_sync_names_a_handler_that_has_not_synced(informers):
 
 
 def test_a_kind_that_does_not_exist_yet_is_waited_for(source, informers):
-    source.fail_next("watch", KindNotFoundError("no such kind"), times=3)
+    source.fail_next("list", KindNotFoundError("no such kind"), times=3)
     informer = informers(source)
     informer.start()
     informer.wait_for_sync(10)
@@ -234,9 +235,11 @@ def test_the_objects_of_a_kind_that_is_not_served_are_kept_until_a_list_lacks_th
     informer.add_event_handler(on_event=recorder)
     informer.start()
     recorder.wait(2)
-    source.fail_next("watch", KindNotFoundError("no such kind"), times=10**6)
+    source.wait_for_requests("watch", 1)
+    for verb in ("list", "watch"):
+        source.fail_next(verb, KindNotFoundError("no such kind"), times=10**6)
     source.drop_watches()
-    source.wait_for_requests("watch", 10)
+    source.wait_for_requests("list", 10)
     assert len(informer.lister.list()) == 2
     assert "no such kind" in informer.status().last_error
     source.delete(pod("a").key)
@@ -279,8 +282,8 @@ def test_stop_is_quick_idempotent_and_final(source, informers):
 
 def test_stop_while_waiting_between_failures_is_immediate(informers, clock):
     source = RecordingListWatch(clock=clock)
-    source.fail_next("watch", ConnectionRefused("nobody"), times=100)
-    informer = informers(source, reflector_config=ReflectorConfig(watch_list=True), clock=clock)
+    source.fail_next("list", ConnectionRefused("nobody"), times=100)
+    informer = informers(source, reflector_config=ReflectorConfig(), clock=clock)
     informer.start()
     clock.wait_for_sleepers(1)
     assert informer.stop(10)

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import logging
 import threading
+from dataclasses import replace
 
 import pytest
 
 from informers import ReflectorConfig, SharedInformer, SyncTimeout, wait_for_sync
 from informers.errors import ConnectionRefused, ForbiddenError, InternalError
 from informers.testing import Fault
+from tests.informers.conftest import FAST
 from tests.informers.events import pod
 from tests.informers.recording_list_watch import RecordingListWatch
 from tests.support.waiting import eventually
 
-QUIET = ReflectorConfig(watch_timeout=900.0, watch_list=True)
+QUIET = ReflectorConfig(watch_timeout=900.0)
 
 
 @pytest.fixture
@@ -111,10 +113,11 @@ def test_unreadable_objects_are_counted_and_named(watched):
 
 @pytest.mark.parametrize("watch_list", [False, True], ids=["paged", "streamed"])
 def test_an_object_that_is_unreadable_in_a_relist_is_named_and_stays_cached(watch_list, informers):
-    source = RecordingListWatch([pod("a"), pod("b")], watch_list=watch_list)
-    informer = informers(source)
+    source = RecordingListWatch([pod("a"), pod("b")])
+    informer = informers(source, replace(FAST, watch_list=watch_list))
     informer.start()
     informer.wait_for_sync(10)
+    source.wait_for_requests("watch", 1)
     source.poison("ns/a")
     source.delete("ns/b")
     source.inject(Fault.GONE)

@@ -12,15 +12,14 @@ import tracemalloc
 
 import pytest
 
-from informers import BackoffConfig, InformerStopped, Object, Reflector, ReflectorConfig
+from informers import InformerStopped, Object, Reflector
 from informers.errors import InternalError
 from informers.rest.decoder import ObjectDecoder
 from informers.testing import HistoryChecker, assert_cache_matches
+from tests.informers.conftest import FAST
 from tests.informers.events import pod
 from tests.informers.recording_list_watch import RecordingListWatch
 from workqueue.testing import FakeClock
-
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0.0, watch_list=True)
 
 
 def test_many_writers_lose_nothing_and_nothing_is_added_twice(informers):
@@ -113,6 +112,7 @@ def test_an_error_event_closes_the_stream_that_brought_it():
     reflector = Reflector(source, sink, reflector_config=FAST)
     reflector.start()
     sink.wait(lambda: len(sink.objects) == 1)
+    source.wait_for_requests("watch", 1)
     source.drop_watches(InternalError("etcd"))
     source.add(pod("b"))
     sink.wait(lambda: "b" in [obj.name for obj in sink.objects])

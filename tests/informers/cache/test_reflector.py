@@ -9,17 +9,16 @@ from dataclasses import replace
 
 import pytest
 
-from informers import BackoffConfig, Indexer, Reflector, ReflectorConfig
+from informers import Indexer, Reflector, ReflectorConfig
 from informers.errors import ConnectionRefused, ExpiredError, ForbiddenError, InternalError, TooManyRequestsError
+from tests.informers.conftest import FAST
 from tests.informers.events import pod
 from tests.informers.recording_list_watch import RecordingListWatch
 from workqueue.testing import FakeClock
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0.0, watch_list=True)
-STREAMED = ReflectorConfig(watch_list=True)
-PAGED = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0.0, watch_list=False)
+STREAMED = replace(FAST, watch_list=True)
 
 
 class Store(Indexer):
@@ -84,7 +83,7 @@ def reflect(store):
         assert reflector.stop(10)
 
 
-@pytest.mark.parametrize("reflector_config", [FAST, PAGED], ids=["streamed", "paged"])
+@pytest.mark.parametrize("reflector_config", [STREAMED, FAST], ids=["streamed", "paged"])
 def test_list_and_watch_keeps_the_sink_equal_to_the_source(store, reflect, reflector_config):
     source = RecordingListWatch([pod(f"p{number}") for number in range(10)])
     reflector = reflect(source, replace(reflector_config, page_size=4))
@@ -94,14 +93,14 @@ def test_list_and_watch_keeps_the_sink_equal_to_the_source(store, reflect, refle
     source.delete("ns/p2")
     store.wait_equal(source)
     lists = source.requests("list")
-    assert len(lists) == (0 if reflector_config is FAST else 3)
+    assert len(lists) == (0 if reflector_config is STREAMED else 3)
     assert reflector.resource_version == source.resource_version
     assert reflector.status().state == "watching"
 
 
 def test_pages_are_of_the_size_asked_for(store, reflect):
     source = RecordingListWatch([pod(f"p{number}") for number in range(10)])
-    reflect(source, replace(PAGED, page_size=4))
+    reflect(source, replace(FAST, page_size=4))
     store.wait_equal(source)
     assert [request.options.get("limit") for request in source.requests("list")] == [4, 4, 4]
     assert "resource_version" not in source.requests("list")[0].options
@@ -109,7 +108,7 @@ def test_pages_are_of_the_size_asked_for(store, reflect):
 
 def test_a_server_without_watch_list_is_listed(store, reflect):
     source = RecordingListWatch([pod("a")], watch_list=False)
-    reflector = reflect(source)
+    reflector = reflect(source, STREAMED)
     store.wait_equal(source)
     assert not reflector.status().watch_list
 
@@ -125,13 +124,14 @@ def test_a_dropped_watch_resumes_from_the_last_version(store, reflect):
         source.drop_watches()
         source.wait_for_requests("watch", round_ + 2)
     assert store.replaced == 1
-    assert source.requests("list") == []
+    assert len(source.requests("list")) == 1
 
 
 def test_changes_in_a_gap_that_was_compacted_come_with_the_next_list(store, reflect):
     source = RecordingListWatch([pod("a"), pod("b")])
     reflect(source)
     store.wait_equal(source)
+    source.wait_for_requests("watch", 1)
     source.fail_next("watch", ConnectionRefused("nobody"), times=5)
     source.drop_watches()
     source.delete("ns/a")
@@ -150,7 +150,7 @@ def test_changes_in_a_gap_that_was_compacted_come_with_the_next_list(store, refl
     ids=repr,
 )  # fmt: skip
 @pytest.mark.parametrize("verb", ["list", "watch", "stream"])
-@pytest.mark.parametrize("reflector_config", [FAST, PAGED], ids=["streamed", "paged"])
+@pytest.mark.parametrize("reflector_config", [STREAMED, FAST], ids=["streamed", "paged"])
 def test_after_any_failure_the_sink_equals_the_source(store, reflect, error, verb, reflector_config):
     source = RecordingListWatch([pod("a")])
     if verb != "stream":
@@ -190,7 +190,7 @@ def test_a_sink_that_refuses_a_list_is_given_another_one(store, reflect):
 
 def test_unreadable_items_keep_their_cached_state_and_are_counted(store, reflect):
     source = RecordingListWatch([pod("a"), pod("b"), pod("c")])
-    reflector = reflect(source, PAGED)
+    reflector = reflect(source)
     store.wait_equal(source)
     source.wait_for_requests("watch", 1)
     source.poison("ns/a")
@@ -209,7 +209,7 @@ def test_unreadable_items_keep_their_cached_state_and_are_counted(store, reflect
 
 def test_a_silent_stream_is_closed_and_opened_again(store, clock):
     source = RecordingListWatch([pod("a")], clock=clock)
-    reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
+    reflector = Reflector(source, store, clock=clock, random=lambda: 0.0)
     reflector.start()
     store.wait_equal(source)
     source.stall()
@@ -229,7 +229,9 @@ def test_a_silent_stream_is_closed_and_opened_again(store, clock):
 def test_a_streamed_list_that_never_ends_falls_back_to_pages(store, clock):
     source = RecordingListWatch([pod("a")], clock=clock)
     source.stall()
-    reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
+    reflector = Reflector(
+        source, store, reflector_config=ReflectorConfig(watch_list=True), clock=clock, random=lambda: 0.0
+    )
     reflector.start()
     source.wait_for_requests("watch", 1)
     clock.advance(31)
@@ -253,14 +255,14 @@ def test_resync_calls_the_sink_about_that_often(store, clock):
 
 def test_waits_between_failures_run_on_the_clock_and_end_with_stop(store, clock):
     source = RecordingListWatch(clock=clock)
-    source.fail_next("watch", InternalError("etcd"), times=100)
-    reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
+    source.fail_next("list", InternalError("etcd"), times=100)
+    reflector = Reflector(source, store, clock=clock, random=lambda: 0.0)
     reflector.start()
     clock.wait_for_sleepers(1)
     assert reflector.status().state == "waiting"
     assert len(source.requests()) == 1
     clock.advance(0.8)
-    source.wait_for_requests("watch", 2)
+    source.wait_for_requests("list", 2)
     assert reflector.stop(10)
     assert reflector.status().state == "stopped"
     assert "etcd" in reflector.status().last_error
@@ -268,8 +270,8 @@ def test_waits_between_failures_run_on_the_clock_and_end_with_stop(store, clock)
 
 def test_a_persistent_failure_is_logged_once_per_minute(store, caplog, clock):
     source = RecordingListWatch(clock=clock)
-    source.fail_next("watch", ConnectionRefused("nobody at http://x"), times=100)
-    reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
+    source.fail_next("list", ConnectionRefused("nobody at http://x"), times=100)
+    reflector = Reflector(source, store, clock=clock, random=lambda: 0.0)
     reflector.start()
     for _ in range(9):  # 0.8 + 1.6 + 3.2 + 6.4 + 12.8 + 4 * 15 s
         clock.advance(15)
@@ -282,8 +284,8 @@ def test_a_persistent_failure_is_logged_once_per_minute(store, caplog, clock):
 
 def test_the_status_reports_the_duration_and_kind_of_failures(store, clock):
     source = RecordingListWatch(clock=clock)
-    source.fail_next("watch", ForbiddenError("no"), times=3)
-    reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
+    source.fail_next("list", ForbiddenError("no"), times=3)
+    reflector = Reflector(source, store, clock=clock, random=lambda: 0.0)
     assert (reflector.status().failure, reflector.status().failing_age) == ("", None)
     reflector.start()
     clock.advance(0.5)
@@ -359,7 +361,7 @@ def test_a_recorded_failure_does_not_keep_its_exception_alive(store):
     errors: list[weakref.ref[Refused]] = []
     source = Source([pod("a")])
     clock = FakeClock()
-    reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock)
+    reflector = Reflector(source, store, clock=clock)
     reflector.start()
     clock.wait_for_sleepers(1)
     gc.collect()

@@ -134,6 +134,7 @@ def test_an_event_with_an_older_resource_version_is_dropped_and_counted(informer
     informer.add_event_handler(on_event=recorder)
     informer.start()
     recorder.wait(1)
+    source.wait_for_requests("watch", 1)
     source.stall()
     source.modify(pod("a", app="1"))
     source.modify(pod("a", app="2"))
@@ -389,7 +390,7 @@ def test_cache_and_handlers_see_transformed_objects(source, informers, recorder)
 
 def test_several_namespaces_fill_one_cache(informers, recorder):
     sources = {name: RecordingListWatch([pod("a", namespace=name)]) for name in ("one", "two")}
-    sources["two"].fail_next("watch", ConnectionRefused("nobody"), times=3)
+    sources["two"].fail_next("list", ConnectionRefused("nobody"), times=3)
     informer = informers(sources)
     registration = informer.add_event_handler(on_event=recorder)
     informer.start()
