@@ -198,8 +198,9 @@ def test_two_failed_streams_are_followed_by_a_plain_list_each_time():
     core, now = protocol(), 0.0
     for _ in range(2):
         for _ in range(2):
-            request, now = fail(core, ServiceUnavailableError("busy"), now)
+            request, now = next_request(core, now)
             assert (type(request), core.phase) == (RequestWatch, Phase.STREAMING)
+            core.on_error(now, ServiceUnavailableError("busy"))
         request, now = next_request(core, now)
         assert (type(request), core.phase) == (RequestList, Phase.LISTING)
         core.on_page(now, "10", None)
