@@ -416,20 +416,6 @@ def test_without_a_stream_there_is_no_deadline():
     assert listed().deadline() is None
 
 
-# ---- batches
-
-
-@pytest.mark.parametrize("start", [watching, streaming])
-@pytest.mark.parametrize("type_", ["ADDED", "MODIFIED"])
-def test_a_batch_of_changes_has_the_same_effect_as_its_events(start, type_):
-    single, batched = start(now=1000), start(now=1000)
-    for core in (single, batched):
-        core.on_event(1001, "BOOKMARK", "10")
-    single.on_event(1100, type_, "11")
-    assert batched.on_changes(1100, 2, "12", added=type_ == "ADDED") is single.on_event(1100, type_, "12")
-    assert (batched.version, batched.deadline(), batched.failure) == (single.version, single.deadline(), None)
-
-
 # ---- repeated failures
 
 

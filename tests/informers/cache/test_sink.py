@@ -15,7 +15,7 @@ from informers import (
     WatchEvent,
     WatchStream,
 )
-from informers.cache.sink import QueueSink, runs
+from informers.cache.sink import QueueSink
 from tests.informers.events import pod
 
 ADDED, UPDATED, DELETED = DeltaType.ADDED, DeltaType.UPDATED, DeltaType.DELETED
@@ -25,31 +25,6 @@ def events(text: str) -> list[WatchEvent]:
     """ "A1 M2 B3 D4": ADDED, MODIFIED, BOOKMARK, DELETED at these versions."""
     types = {"A": "ADDED", "M": "MODIFIED", "B": "BOOKMARK", "D": "DELETED", "?": "NEW"}
     return [WatchEvent(types[word[0]], pod("a", word[1:], "u")) for word in text.split()]
-
-
-def show(parts) -> list[str]:
-    return [
-        part.type if isinstance(part, WatchEvent) else "+".join(delta.object.resource_version for delta in part)
-        for part in parts
-    ]
-
-
-@pytest.mark.parametrize(
-    ("text", "expected"),
-    [
-        ("", []),
-        ("A1 M2 D3", ["1+2+3"]),
-        ("A1 B2 M3 M4", ["1", "BOOKMARK", "3+4"]),
-        ("B1 ?2 M3", ["BOOKMARK", "NEW", "3"]),
-    ],
-)
-def test_consecutive_changes_form_one_batch(text, expected):
-    assert show(runs(events(text), lambda: True)) == expected
-
-
-def test_changes_are_batched_only_when_the_reflector_allows_it():
-    answers = iter([False, False, True])
-    assert show(runs(events("A1 A2 M3 M4"), lambda: next(answers))) == ["ADDED", "ADDED", "3+4"]
 
 
 def test_a_batch_with_an_object_of_another_namespace_is_refused_as_a_whole():
@@ -120,10 +95,12 @@ class BatchSink(Sink):
     ("sink", "text", "told", "refused"),
     [
         (BatchSink(), "A2 M4 D5", ["replace", "extend 2+4+5"], 0),
+        (BatchSink(), "A2 B4 D5", ["replace", "extend 2", "extend 5"], 0),
+        (BatchSink(), "A2 ?4 D5", ["replace", "extend 2+5"], 0),
         (BatchSink(), "A2 M3 D5", ["replace", "add 2", "delete 5"], 1),
         (Sink(), "A2 M3 D5", ["replace", "add 2", "delete 5"], 1),
     ],
-    ids=["together", "one refused", "a sink of single changes"],
+    ids=["together", "around a bookmark", "an unknown event", "one refused", "a sink of single changes"],
 )
 def test_a_reflector_delivers_a_batch_and_a_sink_error_loses_only_one_object(sink, text, told, refused):
     config = ReflectorConfig(watch_list=False)
