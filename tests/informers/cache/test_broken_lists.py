@@ -11,7 +11,7 @@ from pysedna.testing import FakeClient
 
 
 def test_a_repeated_continue_token_falls_back_to_an_unpaged_list():
-    core = ReflectorCore(ReflectorConfig(watch_list=False), random=lambda: 0.0)
+    core = ReflectorCore(ReflectorConfig(), random=lambda: 0.0)
     assert core.next(0.0) == RequestList(500, None)
     assert core.on_page(0.0, "10", "token") is Reaction.COLLECT
     assert core.next(0.0) == RequestList(500, "token")
@@ -39,7 +39,7 @@ def test_iterating_over_a_list_ends_at_a_repeated_continue_token(monkeypatch):
 
 
 def test_a_change_between_two_pages_comes_on_the_watch():
-    core = ReflectorCore(ReflectorConfig(watch_list=False), random=lambda: 0.0)
+    core = ReflectorCore(ReflectorConfig(), random=lambda: 0.0)
     core.next(0.0)
     assert core.on_page(0.0, "10", "token") is Reaction.COLLECT
     core.next(0.0)

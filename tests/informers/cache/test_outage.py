@@ -26,7 +26,7 @@ def play(error: RequestError, *, informers: int, seconds: float, seed: int) -> t
     back: list[float] = []
     turns = []
     for number in range(informers):
-        core = ReflectorCore(ReflectorConfig(watch_list=False), dice.random, outage)
+        core = ReflectorCore(ReflectorConfig(), dice.random, outage)
         assert isinstance(core.next(0.0), RequestList)
         core.on_page(0.0, "10", None)
         core.next(0.0)

@@ -24,14 +24,14 @@ from informers.errors import (
 )
 
 
-def protocol(*, watch_list: bool = True, **options: object) -> ReflectorCore:
-    config = ReflectorConfig(watch_list=watch_list, **options)  # type: ignore[arg-type]
+def protocol(**options: object) -> ReflectorCore:
+    config = ReflectorConfig(**options)  # type: ignore[arg-type]
     return ReflectorCore(config, random=lambda: 0.0)
 
 
 def listed(version: str = "10", now: float = 0.0, **options: object) -> ReflectorCore:
     """A protocol (without WatchList) that has listed and asks for a watch next."""
-    core = protocol(watch_list=False, **options)
+    core = protocol(**options)
     assert isinstance(core.next(now), RequestList)
     assert core.on_page(now, version, None) is Reaction.SNAPSHOT
     return core
@@ -45,7 +45,7 @@ def watching(version: str = "10", now: float = 0.0, **options: object) -> Reflec
 
 
 def streaming(now: float = 0.0, **options: object) -> ReflectorCore:
-    core = protocol(**options)
+    core = protocol(watch_list=True, **options)
     assert isinstance(core.next(now), RequestWatch)
     core.on_open(now)
     return core
@@ -66,7 +66,7 @@ def next_request(core: ReflectorCore, now: float) -> tuple[object, float]:
 
 
 def test_the_initial_list_is_streamed_consistently_first():
-    assert protocol().next(0) == RequestWatch("", 600, True)
+    assert protocol(watch_list=True).next(0) == RequestWatch("", 600, True)
 
 
 def test_by_default_a_list_is_consistent_and_paged():
@@ -74,11 +74,11 @@ def test_by_default_a_list_is_consistent_and_paged():
 
 
 def test_page_size_zero_lists_in_one_piece():
-    assert protocol(watch_list=False, page_size=0).next(0) == RequestList(None, None)
+    assert protocol(page_size=0).next(0) == RequestList(None, None)
 
 
 def test_pages_follow_each_other_without_a_version_until_the_last():
-    core = protocol(watch_list=False, page_size=2)
+    core = protocol(page_size=2)
     core.next(0)
     assert core.on_page(0, "7", "token") is Reaction.COLLECT
     assert core.next(0) == RequestList(2, "token")
@@ -87,7 +87,7 @@ def test_pages_follow_each_other_without_a_version_until_the_last():
 
 
 def test_an_expired_continue_token_restarts_the_list_once_unpaged():
-    core = protocol(watch_list=False)
+    core = protocol()
     core.next(0)
     core.on_page(0, "7", "token")
     core.next(0)
@@ -100,7 +100,7 @@ def test_an_expired_continue_token_restarts_the_list_once_unpaged():
 
 
 def test_a_page_that_failed_transiently_is_retried_with_its_token():
-    core = protocol(watch_list=False)
+    core = protocol()
     core.next(0)
     core.on_page(0, "7", "token")
     core.next(0)
@@ -213,7 +213,7 @@ def test_the_streamed_list_is_complete_at_the_annotated_bookmark_and_the_stream_
     ids=str,
 )
 def test_a_server_without_watch_list_gets_plain_lists_from_then_on_and_no_failure_is_reported(error, in_stream):
-    core = protocol()
+    core = protocol(watch_list=True)
     core.next(0)
     if in_stream:
         core.on_open(0)
@@ -247,7 +247,7 @@ def test_modifications_do_not_keep_an_endless_streamed_list_alive():
 
 
 def test_a_streamed_list_cut_three_times_is_not_tried_again():
-    core, now = protocol(), 0.0
+    core, now = protocol(watch_list=True), 0.0
     for attempt in range(3):
         step, now = next_request(core, now)
         assert isinstance(step, RequestWatch), attempt
@@ -267,7 +267,7 @@ def test_a_streamed_list_cut_three_times_is_not_tried_again():
     "error", [TooManyRequestsError("slow down"), ConnectionRefused("nobody"), ServiceUnavailableError("later")], ids=str
 )
 def test_a_streamed_list_is_tried_again_after_a_passing_failure(error):
-    core = protocol()
+    core = protocol(watch_list=True)
     core.next(0)
     core.on_error(0, error)
     step, now = next_request(core, 0)
@@ -276,7 +276,7 @@ def test_a_streamed_list_is_tried_again_after_a_passing_failure(error):
 
 
 def test_a_forbidden_watch_is_reported_only_if_the_list_is_forbidden_too():
-    core = protocol()
+    core = protocol(watch_list=True)
     core.next(0)
     core.on_error(0, ForbiddenError("cannot watch"))
     assert core.failure is None, "who waits for the list need not despair yet"
@@ -412,7 +412,7 @@ def test_the_deadline_of_a_silent_watch_is_its_timeout_plus_a_grace_period():
 
 
 def test_without_a_stream_there_is_no_deadline():
-    assert protocol().deadline() is None
+    assert protocol(watch_list=True).deadline() is None
     assert listed().deadline() is None
 
 
@@ -420,7 +420,7 @@ def test_without_a_stream_there_is_no_deadline():
 
 
 def test_the_third_attempt_is_a_plain_list_in_case_a_proxy_breaks_streams():
-    core, now, requests = protocol(), 0.0, []
+    core, now, requests = protocol(watch_list=True), 0.0, []
     for _ in range(3):
         request, now = next_request(core, now)
         requests.append(type(request))
@@ -429,7 +429,7 @@ def test_the_third_attempt_is_a_plain_list_in_case_a_proxy_breaks_streams():
 
 
 def test_a_410_for_a_consistent_streamed_list_is_followed_by_a_wait():
-    core = protocol()
+    core = protocol(watch_list=True)
     core.next(0)
     core.on_error(0, ExpiredError("too old"))
     assert isinstance(core.next(0), Wait)
@@ -483,7 +483,7 @@ def test_a_failed_stream_records_the_kind_of_failure_and_picks_the_next_step(
 
 
 def test_during_a_new_list_the_cache_is_as_current_as_the_end_of_the_last_watch():
-    assert protocol().current_at is None
+    assert protocol(watch_list=True).current_at is None
     core = watching()
     core.on_close(60)
     core.next(60)
@@ -495,7 +495,7 @@ def test_during_a_new_list_the_cache_is_as_current_as_the_end_of_the_last_watch(
 
 
 def test_a_kind_that_is_being_installed_is_retried_as_often_as_one_that_is_missing() -> None:
-    core, now = protocol(watch_list=False, _not_found_cap=2.0), 0.0
+    core, now = protocol(_not_found_cap=2.0), 0.0
 
     def wait_after(error: ApiError) -> float:
         nonlocal now

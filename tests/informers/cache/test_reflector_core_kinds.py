@@ -12,7 +12,7 @@ from informers.errors import KindNotFoundError, TlsError, UnauthorizedError
 
 def watching() -> ReflectorCore:
     """A protocol (without WatchList) that has listed, and watches."""
-    core = ReflectorCore(ReflectorConfig(watch_list=False), random=lambda: 0.0)
+    core = ReflectorCore(ReflectorConfig(), random=lambda: 0.0)
     assert isinstance(core.next(0), RequestList)
     assert core.on_page(0, "10", None) is Reaction.SNAPSHOT
     assert isinstance(core.next(0), RequestWatch)

@@ -22,7 +22,7 @@ from informers.errors import (
 
 
 def watching(**options: object) -> ReflectorCore:
-    core = ReflectorCore(ReflectorConfig(watch_list=False, **options), random=lambda: 0.999999)  # type: ignore[arg-type]
+    core = ReflectorCore(ReflectorConfig(**options), random=lambda: 0.999999)  # type: ignore[arg-type]
     assert isinstance(core.next(0.0), RequestList)
     core.on_page(0.0, "10", None)
     assert isinstance(core.next(0.0), RequestWatch)
@@ -72,7 +72,7 @@ def test_a_watch_is_retried_soon_after_the_outage(error, longest, lasts):
 
 
 def test_a_refused_list_is_retried_within_the_delay_for_refused_connections():
-    core = ReflectorCore(ReflectorConfig(watch_list=False), random=lambda: 0.999999)
+    core = ReflectorCore(ReflectorConfig(), random=lambda: 0.999999)
     back = outage(core, 0.0, ConnectionRefused("refused"), 100.0)
     assert back <= 101.25
     assert isinstance(core.next(back), RequestList)

@@ -41,7 +41,7 @@ def cut_watch(core, now, seconds=0.0):
 
 
 def test_a_new_reflector_is_listing_and_has_no_open_watch():
-    core = protocol(watch_list=False, page_size=1)
+    core = protocol(page_size=1)
     assert (core.phase, core.opened_at) == (Phase.LISTING, None)
     assert (core.next(0).limit, core.phase) == (1, Phase.LISTING)
 
@@ -65,14 +65,14 @@ def test_a_failed_watch_is_closed_and_its_cause_is_reported(start, end, kind, te
 
 @pytest.mark.parametrize("rejection", [BadRequestError("no"), ForbiddenError("no")])
 def test_a_rejected_stream_does_not_hide_the_earlier_failure(rejection):
-    core = protocol()
+    core = protocol(watch_list=True)
     fail(core, ExpiredError("too old"))
     fail(core, rejection)
     assert core.failure.kind is FailureKind.EXPIRED
 
 
 def test_a_repeated_token_is_reported():
-    core = protocol(watch_list=False)
+    core = protocol()
     core.next(0)
     core.on_page(0, "10", "token")
     assert core.next(0) == RequestList(500, "token")
@@ -195,7 +195,7 @@ def test_the_first_silent_watch_is_forgiven_when_the_next_watch_opens():
 
 
 def test_two_failed_streams_are_followed_by_a_plain_list_each_time():
-    core, now = protocol(), 0.0
+    core, now = protocol(watch_list=True), 0.0
     for _ in range(2):
         for _ in range(2):
             request, now = next_request(core, now)
@@ -208,14 +208,14 @@ def test_two_failed_streams_are_followed_by_a_plain_list_each_time():
 
 
 def test_an_unavailable_server_is_not_retried_as_often_as_a_missing_kind():
-    core, now = protocol(watch_list=False), 0.0
+    core, now = protocol(), 0.0
     for _ in range(5):
         _, now = fail(core, ServiceUnavailableError("busy"), now)
     assert core.next(now).seconds > 5
 
 
 def test_streaming_ends_after_three_cut_lists_in_a_row():
-    core = protocol()
+    core = protocol(watch_list=True)
     for now, is_cut in zip(range(0, 500, 100), [True, False, True, True, True], strict=True):
         assert core.next(now).send_initial_events
         core.on_open(now)

@@ -19,7 +19,7 @@ def asked(core: ReflectorCore, now: float) -> tuple[object, float]:
 
 def watching(version: str, **options: object) -> ReflectorCore:
     """A protocol (without WatchList) that has listed at that version and watches."""
-    core = ReflectorCore(ReflectorConfig(watch_list=False, **options), random=lambda: 0.0)  # type: ignore[arg-type]
+    core = ReflectorCore(ReflectorConfig(**options), random=lambda: 0.0)  # type: ignore[arg-type]
     assert isinstance(core.next(0), RequestList)
     assert core.on_page(0, version, None) is Reaction.SNAPSHOT
     assert isinstance(core.next(0), RequestWatch)

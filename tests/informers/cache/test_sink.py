@@ -103,7 +103,7 @@ class BatchSink(Sink):
     ids=["together", "around a bookmark", "an unknown event", "one refused", "a sink of single changes"],
 )
 def test_a_reflector_delivers_a_batch_and_a_sink_error_loses_only_one_object(sink, text, told, refused):
-    config = ReflectorConfig(watch_list=False)
+    config = ReflectorConfig()
     reflector = Reflector(Source(events(text)), sink, reflector_config=config)
     for _ in range(2):  # one list, one watch; the shell's thread would do no more
         reflector._step()
