@@ -1,6 +1,7 @@
 """Without pings, the server ends each watch after seconds, and a watch that does not end is replaced."""
 
 import math
+from unittest.mock import Mock
 
 import pytest
 
@@ -41,9 +42,32 @@ def test_an_unusable_limit_is_rejected(seconds):
         ReflectorConfig(watch_timeout=seconds)
 
 
-def test_while_watches_end_on_time_the_version_of_the_server_is_checked_only_every_five_minutes():
-    core = watching()
-    assert [now for now in range(10, 700, 10) if renew(core, now)] == [300, 600]
+@pytest.mark.parametrize(
+    ("event", "until", "checks"),
+    [("BOOKMARK", 700, []), ("MODIFIED", 700, []), ("BOOKMARK", 0, [300, 600]), ("BOOKMARK", 250, [550])],
+)
+def test_a_renewal_checks_the_version_only_after_five_minutes_without_an_event_or_bookmark(event, until, checks):
+    core, checked = watching(), []
+    for now in range(10, 700, 10):
+        if now <= until:
+            core.on_event(now, event, "10")
+        if renew(core, now):
+            checked.append(now)
+    assert checked == checks
+
+
+@pytest.mark.parametrize("watch_list", [False, True], ids=["paged", "streamed"])
+def test_a_renewal_is_one_request(informers, clock, own_threads, monkeypatch, watch_list):
+    source = RecordingListWatch([pod("a")], clock=clock)
+    monkeypatch.setattr(source, "latest_version", latest_version := Mock(return_value=""))
+    config = ReflectorConfig(watch_list=watch_list, watch_timeout=900)  # each watch lasts 600 s
+    informers(source, config, clock=clock, random=lambda: 0.0).start()
+    own_threads.settle()
+    for _ in range(30):  # an API server sends a bookmark every minute
+        source.bookmark()
+        clock.advance(60)
+    assert len(source.requests("watch")) == 1 + 3
+    assert (len(source.requests("list")), latest_version.call_count) == (0 if watch_list else 1, 0)
 
 
 def test_the_version_is_checked_if_a_renewal_has_failed():
