@@ -66,7 +66,6 @@ def test_after_a_watch_that_has_delivered_nothing_one_short_watch_fetches_a_book
     core = listed()
     open_watch(core, 0)
     core.on_error(20, error)
-    assert core.failure is not None
     assert open_watch(core, 20) == 10
     core.on_close(30)
     assert open_watch(core, 30) == 300

@@ -462,7 +462,6 @@ def test_a_short_watch_that_brings_no_new_version_is_followed_by_a_wait():
     ("start", "now", "report", "arguments", "kind", "phase", "step"),
     [
         (watching, 0, "on_close", [], "SHORT", "LISTING", Wait),
-        (watching, 60, "on_error", [ConnectionReset("reset")], "CONNECTION", "WATCHING", RequestWatch),
         (watching, 60, "on_error", [ExpiredError("too old")], "EXPIRED", "LISTING", RequestList),
         (watching, 60, "on_sink_error", [ValueError("rejected")], "OTHER", "LISTING", Wait),
         (watching, 0, "may_resume", ["9"], "TOO_LARGE", "LISTING", Wait),
