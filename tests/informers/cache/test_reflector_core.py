@@ -464,7 +464,7 @@ def test_a_short_watch_that_brings_no_new_version_is_followed_by_a_wait():
         (watching, 0, "on_close", [], "SHORT", "LISTING", Wait),
         (watching, 60, "on_error", [ExpiredError("too old")], "EXPIRED", "LISTING", RequestList),
         (watching, 60, "on_sink_error", [ValueError("rejected")], "OTHER", "LISTING", Wait),
-        (watching, 0, "may_resume", ["9"], "TOO_LARGE", "LISTING", Wait),
+        (listed, 0, "may_resume", ["9"], "TOO_LARGE", "LISTING", Wait),
         (streaming, 0, "on_close", [], "SHORT", "LISTING", Wait),
         (streaming, 5, "on_close", [], "SHORT", "LISTING", RequestList),
         (streaming, 5, "on_error", [ConnectionReset("reset")], "CONNECTION", "LISTING", Wait),

@@ -164,3 +164,51 @@ def test_a_server_that_ends_the_silent_watch_itself_is_alive(end):
     else:
         core.on_error(1000.0, ForbiddenError("no more"))
         assert core.failure.kind is FailureKind.FORBIDDEN
+
+
+# ---- a proxy cuts the watch
+
+
+def cut(core: ReflectorCore, now: float, error: Exception | None) -> None:
+    if error is None:
+        core.on_close(now)
+    else:
+        core.on_error(now, error)
+
+
+CUTS = pytest.mark.parametrize("error", [None, ConnectionReset("cut")], ids=["closed", "reset"])
+
+
+@CUTS
+@pytest.mark.parametrize("seconds", [0.1, 5.0])
+def test_a_cut_is_no_failure_until_the_watch_cannot_be_resumed(error, seconds):
+    core = watching()
+    core.on_event(0.0, "BOOKMARK", "10")
+    cut(core, seconds, error)
+    assert core.failure is None
+    now = seconds + wait(core, seconds)
+    assert (core.next(now).resource_version, core.failure) == ("10", None)
+    core.on_error(now, ConnectionRefused("refused"))
+    assert core.failure.kind is FailureKind.REFUSED
+
+
+@CUTS
+def test_a_resumed_watch_that_is_cut_at_once_again_is_a_failure(error):
+    core = watching()
+    core.on_event(0.0, "BOOKMARK", "10")
+    cut(core, 0.0, error)
+    now = wait(core, 0.0)
+    core.on_open(now)
+    core.on_event(now, "BOOKMARK", "10")
+    cut(core, now, error)
+    assert core.failure is not None
+
+
+@pytest.mark.parametrize(("seconds", "error", "resumes"), [(14.0, None, False), (8.0, ConnectionReset("cut"), True)])
+def test_a_watch_lasts_from_its_request_even_if_a_proxy_holds_back_the_headers(seconds, error, resumes):
+    core = watching()
+    core.on_close(14.0)
+    assert core.next(14.0).timeout_seconds == 14
+    core.on_open(14.0 + seconds)
+    cut(core, 14.0 + seconds, error)
+    assert (type(core.next(14.0 + seconds)), core.resumes, core.failure) == (RequestWatch, resumes, None)

@@ -44,6 +44,12 @@ def test_a_silent_watch_is_a_warning_and_the_recovery_needs_no_event(watched):
     assert logged() == [("WARNING", warning), RECOVERED]
 
 
+def test_a_cut_watch_that_is_resumed_is_not_logged(watched):
+    source, logged = watched
+    source.drop_watches(ConnectionReset("cut"))
+    assert (logged(), len(source.requests("watch"))) == ([], 2)
+
+
 def test_a_lost_connection_becomes_a_warning_when_it_lasts_for_seconds(watched, clock):
     source, logged = watched
     source.fail_next("watch", ConnectionReset("cut"), times=1000)
