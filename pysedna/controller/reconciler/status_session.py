@@ -151,7 +151,7 @@ class StatusSession:
     def _objection(self) -> Verdict | None:
         """Return the function's own Ready condition if that is not True, so that other reconcilers respect it."""
         objection = None
-        if self._subject is not None and len(self.shared.verdicts.selects) > 1 and self.function_sets_ready():
+        if self._subject is not None and self.shared.verdicts.is_shared and self.function_sets_ready():
             objection = status.objection_of(self._subject.status())
             # An unchanged condition in a dict may come from another reconciler, and we must not keep that alive.
             if objection != self.record.objection and not self._subject.sets_ready(or_keeps=False):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Container, Mapping
 from typing import NamedTuple
 
 from informers import Object
@@ -26,21 +26,42 @@ class _Entry(NamedTuple):
         # Without the status subresource, a write of the status increments the generation too.
         return self.seen is not None and content_of(self.seen) == content_of(obj)
 
+    def verdict_on(self, obj: Object) -> Verdict | None:
+        """Return the verdict. A verdict on an earlier spec does not stall `obj`."""
+        if self.verdict is None or self.applies_to(obj):
+            return self.verdict
+        return self.verdict._replace(stalls=False)
+
+
+class _Reconciler(NamedTuple):
+    selects: Callable[[Object], bool]
+    will_judge: Callable[[Object], bool]
+
 
 class Verdicts:
     """The last verdict (reason and message for the Ready condition) of each reconciler on each object. Thread-safe."""
 
     def __init__(self) -> None:
-        self.selects: dict[str, Callable[[Object], bool]] = {}
-        """For each reconciler, a function that returns whether an object matches the selectors of its cache.
-
-        An object can stop matching, for example when its labels change. The reconciler then no longer updates what it
-        has reported for the object's Ready condition, so that report is ignored.
-        """
-        self.will_judge: dict[str, Callable[[Object], bool]] = {}
-        """For each reconciler, a function that returns whether it is certain to judge each new spec of an object."""
         self._lock = threading.Lock()
+        self._reconcilers: Mapping[str, _Reconciler] = {}  # replaced instead of changed, so reading needs no lock
         self._verdicts: defaultdict[str, dict[str, _Entry]] = defaultdict(dict)  # by uid and reconciler
+
+    def add_reconciler(
+        self, name: str, *, selects: Callable[[Object], bool], will_judge: Callable[[Object], bool]
+    ) -> None:
+        """Let a reconciler share the Ready condition.
+
+        :param selects: returns whether an object matches the selectors of the reconciler's cache. If an object stops
+            matching, the reconciler no longer updates its verdict on that object, so the verdict is ignored
+        :param will_judge: returns whether the reconciler is certain to judge each new spec of an object
+        """
+        with self._lock:
+            self._reconcilers = {**self._reconcilers, name: _Reconciler(selects, will_judge)}
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether the kind has several reconcilers."""
+        return len(self._reconcilers) > 1
 
     def combine(self, seen: Object, obj: Object, reconciler: str, verdict: Verdict | None) -> Verdict | None:
         """Store one reconciler's verdict on the version `seen` of an object, and return what Ready should say.
@@ -50,26 +71,25 @@ class Verdicts:
         decide for a slow one. The object does not become ready until all reconcilers have judged its current spec, and
         a failure of an earlier spec does not stall it.
         """
-        is_alone = len(self.selects) == 1
+        others = self._store(obj, reconciler, _Entry(verdict, seen.generation, seen if self.is_shared else None))
+        given = [verdict, *(entry.verdict_on(obj) for entry in others.values())]
+        verdicts = [each for each in given if each is not None]
+        up_to_date = {reconciler, *(name for name, entry in others.items() if entry.applies_to(obj))}
+        if verdicts and self._awaits_verdict(obj, up_to_date):
+            verdicts.append(_in_place_of_missing_verdict(obj))
+        return worst(verdicts)
+
+    def _store(self, obj: Object, reconciler: str, entry: _Entry) -> dict[str, _Entry]:
+        """Store the entry of `reconciler`, and return the entries of the other reconcilers that select `obj`."""
         with self._lock:
             entries = self._verdicts[obj.uid]
-            entries[reconciler] = _Entry(verdict, seen.generation, None if is_alone else seen)
-            if is_alone:
-                return verdict
-            others = {name: each for name, each in entries.items() if name != reconciler and self.selects[name](obj)}
-        current = {reconciler, *(name for name, each in others.items() if each.applies_to(obj))}
-        verdicts = [verdict] if verdict is not None else []
-        for name, entry in others.items():
-            if (other := entry.verdict) is not None:
-                verdicts.append(other if name in current else other._replace(stalls=False))
-        awaited = [will_judge for name, will_judge in self.will_judge.copy().items() if name not in current]
-        if verdicts and any(will_judge(obj) for will_judge in awaited):
-            # After a restart, the stored status has the missing verdict, unless the spec has changed since.
-            stored = status_of(obj)
-            is_current = stored.get(status.GENERATION) == obj.generation
-            earlier = status.verdict_of(stored) if is_current else None
-            verdicts.append(status.NOT_APPLIED if earlier is None or earlier == status.ON_HOLD else earlier)
-        return worst(verdicts)
+            entries[reconciler] = entry
+            others = {name: each for name, each in entries.items() if name != reconciler}
+        return {name: each for name, each in others.items() if self._reconcilers[name].selects(obj)}
+
+    def _awaits_verdict(self, obj: Object, up_to_date: Container[str]) -> bool:
+        """Return whether a reconciler that is not in `up_to_date` is going to judge `obj`."""
+        return any(each.will_judge(obj) for name, each in self._reconcilers.items() if name not in up_to_date)
 
     def forget(self, uid: str, reconciler: str) -> None:
         """Drop the reason and message that a reconciler has recorded for the object with this uid."""
@@ -78,3 +98,11 @@ class Verdicts:
             verdicts.pop(reconciler, None)
             if not verdicts:
                 self._verdicts.pop(uid, None)
+
+
+def _in_place_of_missing_verdict(obj: Object) -> Verdict:
+    """Return the verdict to assume for a reconciler that has not judged the current spec of `obj` in this process."""
+    # After a restart, the stored status has the missing verdict, unless the spec has changed since.
+    stored = status_of(obj)
+    earlier = status.verdict_of(stored) if stored.get(status.GENERATION) == obj.generation else None
+    return status.NOT_APPLIED if earlier is None or earlier == status.ON_HOLD else earlier
