@@ -105,6 +105,6 @@ class ChildClient:
     def _report(self, child: ChildId, write: Write) -> None:
         self.owner.log(logging.INFO, "%s %s (%s)", write.verb, child, write.cause)
         # Pods come and go routinely, and the kubelet already records an Event when it stops a pod.
-        if write.method == "delete" and child[:2] != ("", "Pod"):
+        if write.method == "delete" and child.group_kind != ("", "Pod"):
             message = f"deleted {child} ({write.cause})"
             self._attempt.recorder.event(self.owner.obj, "Normal", "ChildDeleted", message, log=False)

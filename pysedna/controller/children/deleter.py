@@ -39,7 +39,7 @@ class Deleter:
 
     def delete(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> Deleted:
         """Delete some of the owner's `children`. If one deletion fails, the others are still sent."""
-        definitions = [child.obj for child in children if to_delete and child.id[:2] == CRD]
+        definitions = [child.obj for child in children if to_delete and child.id.group_kind == CRD]
         defined = {kind for crd in definitions if (kind := defined_kind(crd))}
         gone: set[ChildId] = set()
         failed: list[FailedWrite] = []
@@ -54,7 +54,7 @@ class Deleter:
             # A custom object may have a finalizer, and the controller that removes it may be one of our workloads. If
             # we deleted that workload now, the custom object would be stuck. So if any workload is still to be deleted,
             # wait until the custom objects are gone.
-            remaining = [child for child in wave if child.id[:2] in defined and child.id not in gone]
+            remaining = [child for child in wave if child.id.group_kind in defined and child.id not in gone]
             for child in remaining:
                 self._client.expect_deletion(child.obj)
             if remaining and any(retention.runs_pods(child.id) for later in order[number:] for child in later):
@@ -91,5 +91,5 @@ class Deleter:
             # `--cascade=orphan` and our cache does not show that yet. An orphan must be kept, so read the live owner.
             if (live := self._owner.read_live()) is None or live.deletion_timestamp is not None:
                 raise Cancelled("the object has been deleted")
-        rules_for(*child.id[:2])(self._client).before_pruning(current, child.owns)
+        rules_for(*child.id.group_kind)(self._client).before_pruning(current, child.owns)
         return plan.deletion(current, cause)

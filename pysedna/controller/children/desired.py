@@ -123,7 +123,7 @@ def references(obj: Json) -> set[Address]:
 
 def addresses(child: ChildId) -> list[Address]:
     """Return the addresses (pairs of scope and name) by which another object can refer to `child`."""
-    places = [_NAMESPACES] if child[:2] == ("", "Namespace") else [child.key.namespace, _ANYWHERE]
+    places = [_NAMESPACES] if child.group_kind == ("", "Namespace") else [child.key.namespace, _ANYWHERE]
     return [(place, child.key.name) for place in places]
 
 
@@ -162,14 +162,14 @@ def _normal(value: Json | list[Any]) -> Any:
 def _drop_placeholders(child: ChildId, manifest: Json) -> None:
     """Remove the empty placeholder values that another controller fills in, so that our apply does not reset them."""
     spec, clients = manifest.get("spec", {}), []
-    if child[:2] == ("rbac.authorization.k8s.io", "ClusterRole"):
+    if child.group_kind == ("rbac.authorization.k8s.io", "ClusterRole"):
         if manifest.get("aggregationRule") and manifest.get("rules") == []:
             del manifest["rules"]
     elif child.group == "admissionregistration.k8s.io":
         clients = [hook.get("clientConfig", {}) for hook in manifest.get("webhooks", ())]
-    elif child[:2] == CRD:
+    elif child.group_kind == CRD:
         clients = [spec.get("conversion", {}).get("webhook", {}).get("clientConfig", {})]
-    elif child[:2] == ("apiregistration.k8s.io", "APIService"):
+    elif child.group_kind == ("apiregistration.k8s.io", "APIService"):
         clients = [spec]
     for client in clients:
         if client.get("caBundle") in ("", "Cg=="):  # "Cg==" is a newline, the placeholder of older Kubebuilder projects

@@ -164,11 +164,14 @@ def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool
     if has_opted_out:
         prunable = {child.id for child in retention.prunable(owner, children, ())[0]}
         outside = [child for child in outside if child.id in prunable]
-    defined = {defined_kind(child.obj) for child in ours if child.id[:2] == CRD}
+    defined = {defined_kind(child.obj) for child in ours if child.id.group_kind == CRD}
     if not outside and not defined:
         return []
     inside = [child for child in doomed if owner.is_referenced_by(child.obj)]
-    return [*outside, *(child for child in inside if wave_of(child.id) >= Wave.WORKLOADS or child.id[:2] in defined)]
+    return [
+        *outside,
+        *(child for child in inside if wave_of(child.id) >= Wave.WORKLOADS or child.id.group_kind in defined),
+    ]
 
 
 def expects_late_children(ending: Ending, owner: Owner, *, has_unanswered_write: bool) -> bool:

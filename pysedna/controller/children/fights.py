@@ -80,7 +80,7 @@ class Fights:
             return
         with self._lock:
             self._fights.pop((child, CHANGED), None)
-            if child[:2] == ("", "Pod"):
+            if child.group_kind == ("", "Pod"):
                 self._fights.pop((child, MISSING), None)
             if (fight := self._fights.get(key := (child, EDITED))) and not fight.was_stable:
                 self._fights[key] = fight._replace(was_stable=True)

@@ -201,7 +201,7 @@ def dry_run_body(owner: Owner, desired: Desired, stored: Object) -> Json:
     the addresses and node ports that `stored` still holds, so the body leaves them out.
     """
     body = body_of(owner, desired, None)
-    if desired.id[:2] != ("", "Service") or "spec" not in body:
+    if desired.id.group_kind != ("", "Service") or "spec" not in body:
         return body
     held = stored.to_dict()["spec"]
     numbers = [port.get("nodePort") for port in held.get("ports", ())]

@@ -46,7 +46,7 @@ def plan_pruning(
     # its other id.
     uids = {outcome.stored.uid for outcome in desired.values() if outcome.stored is not None}
     surplus = [child for child in undesired if child.obj.uid not in uids]
-    surplus = [child for child in surplus if child.obj.uid in listed.get(child.id[:2], [child.obj.uid])]
+    surplus = [child for child in surplus if child.obj.uid in listed.get(child.id.group_kind, [child.obj.uid])]
     obsolete, left = retention.prunable(owner, surplus, [stored[child] for child in desired if child in stored])
     unwritten = [outcome for outcome in desired.values() if outcome.error or outcome.waiting]
     # A desired child may be the replacement for an old child that holds data. If the desired child is being deleted,

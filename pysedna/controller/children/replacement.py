@@ -32,7 +32,7 @@ class Replacement(NamedTuple):
 
 def replacement(stored: Object) -> Replacement:
     """Return what happens if `stored` is deleted and created again, for a kind without special `KindRules`."""
-    if ChildId.of(stored)[:2] in DATA:
+    if ChildId.of(stored).group_kind in DATA:
         return Replacement("blocked", "deleting it would delete the data that it holds")
     if "template" in (stored.get("spec") or {}):  # the new workload must not start before the old pods are gone
         return Replacement("pods replaced", "its pods are replaced", "Foreground")

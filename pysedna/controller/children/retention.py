@@ -56,7 +56,7 @@ def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Ret
     elif annotations.get(_HELM_POLICY, "").strip().lower() == "keep":
         keep = True
     else:
-        keep = owns.keep if owns.keep is not None else child[:2] == CRD and not owns.prune
+        keep = owns.keep if owns.keep is not None else child.group_kind == CRD and not owns.prune
     if keep:
         return Retention.KEEP
     prune = owns.prune if owns.prune is not None else not _holds_data(child, owns)
@@ -70,7 +70,7 @@ def keep_annotations(child: Object) -> dict[str, str]:
 
 
 def _holds_data(child: ChildId, owns: Owns) -> bool:
-    return child[:2] in DATA or (child[:2] == ("", "Secret") and not owns.update)
+    return child.group_kind in DATA or (child.group_kind == ("", "Secret") and not owns.update)
 
 
 def keep_namespaces(stages: list[list[Desired]], stored: Callable[[], Iterable[Stored]]) -> list[list[Desired]]:
@@ -82,14 +82,14 @@ def keep_namespaces(stages: list[list[Desired]], stored: Callable[[], Iterable[S
         added the annotation to an existing child by hand, and a child that must be kept might no longer be desired
     """
     children = [child for stage in stages for child in stage]
-    if not any(child.id[:2] == _NAMESPACE for child in children):
+    if not any(child.id.group_kind == _NAMESPACE for child in children):
         return stages
     annotations = {child.id: child.manifest["metadata"].get("annotations", {}) for child in children}
     kept = {c.id.key.namespace for c in children if retention(c.id, c.owns, annotations[c.id]) is Retention.KEEP}
     kept |= {child.obj.namespace for child in stored() if child.retention is Retention.KEEP}
 
     def marked(child: Desired) -> Desired:
-        if child.id[:2] != _NAMESPACE or child.id.key.name not in kept:
+        if child.id.group_kind != _NAMESPACE or child.id.key.name not in kept:
             return child
         metadata = child.manifest["metadata"] | {"annotations": annotations[child.id] | {KEEP: "true"}}
         return replace(child, manifest=child.manifest | {"metadata": metadata}, digest=f"{child.digest}-kept")
@@ -176,18 +176,18 @@ def deletable_now(
     :param keep_data: keep the children that hold data, even if `unwritten` is empty
     """
     missing = [each.id for each in unwritten if each.stored is None]
-    kinds, keys = {child[:2] for child in missing}, {child.key for child in missing}
+    kinds, keys = {child.group_kind for child in missing}, {child.key for child in missing}
     used = {address for each in unwritten if each.stored is not None for address in references(each.stored.to_dict())}
     obstacles = {
-        kind: Obstacles(each.error for each in unwritten if each.id[:2] == kind)
-        for kind in {each.id[:2] for each in unwritten}
+        kind: Obstacles(each.error for each in unwritten if each.id.group_kind == kind)
+        for kind in {each.id.group_kind for each in unwritten}
     }
 
     def can_go(child: Stored) -> bool:
         if _holds_data(child.id, child.owns) or takes_claims_along(child.obj):
             return not (only_obstacles or unwritten or keep_data)
-        is_needed = child.id[:2] in kinds or child.id.key in keys or not used.isdisjoint(addresses(child.id))
-        return not (only_obstacles or is_needed) or child.obj in obstacles.get(child.id[:2], ())
+        is_needed = child.id.group_kind in kinds or child.id.key in keys or not used.isdisjoint(addresses(child.id))
+        return not (only_obstacles or is_needed) or child.obj in obstacles.get(child.id.group_kind, ())
 
     return [*filter(can_go, obsolete)]
 
@@ -200,11 +200,13 @@ def deletion_order(children: Iterable[Stored], defined: Collection[tuple[str, st
         their finalizers is probably one of those workloads
     """
     children = [*children]
-    custom = [child for child in children if child.id[:2] in defined]
-    result = waves((child for child in children if child.id[:2] not in defined), lambda child: child.id, deleting=True)
+    custom = [child for child in children if child.id.group_kind in defined]
+    result = waves(
+        (child for child in children if child.id.group_kind not in defined), lambda child: child.id, deleting=True
+    )
     result.insert(sum(wave_of(wave[0].id) is Wave.WEBHOOKS for wave in result), custom)
     return [wave for wave in result if wave]
 
 
 def _is_namespace(child: ChildId, names: Collection[str]) -> bool:
-    return child[:2] == _NAMESPACE and child.key.name in names
+    return child.group_kind == _NAMESPACE and child.key.name in names

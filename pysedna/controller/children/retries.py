@@ -104,7 +104,8 @@ class Retries:
         # After one write has timed out, `attempt` skips the remaining writes. If the order were fixed, a write that
         # always times out would block the writes after it forever. So send new writes first, and then the writes that
         # have waited longest.
-        run_all([partial(attempt, request) for request in sorted(due, key=lambda request: last[request][:2])])
+        due.sort(key=lambda request: (last[request].delay, last[request].tried))
+        run_all([partial(attempt, request) for request in due])
         now = self._clock.now()
         for request in (*errors, *untried):
             before, error, (verb, child) = last[request], errors.get(request) or timeouts[0], request

@@ -71,6 +71,11 @@ class ChildId(NamedTuple):
         return cls(obj.api_version.rpartition("/")[0], obj.kind, obj.key)
 
     @property
+    def group_kind(self) -> tuple[str, str]:
+        """The API group and the kind, such as ("apps", "Deployment")."""
+        return self.group, self.kind
+
+    @property
     def full_name(self) -> str:
         """The kind, group and key, such as "Deployment.apps shop/web". The annotation `WRITTEN_FOR` has this value."""
         return f"{self.kind}{'.' if self.group else ''}{self.group} {self.key}"

@@ -123,9 +123,9 @@ def _visible(child: ChildId, obj: Json, *, is_new: bool) -> Json:
         "ownerReferences": None if is_new else metadata.get("ownerReferences"),
     }
     result = _without(obj, "apiVersion", "kind", "status")
-    if is_new and child[:2] == ("", "Service") and result.get("spec", {}).get("clusterIP", "None") != "None":
+    if is_new and child.group_kind == ("", "Service") and result.get("spec", {}).get("clusterIP", "None") != "None":
         result["spec"] = _without(result["spec"], "clusterIP", "clusterIPs")
-    if is_new and child[:2] == JOB and "template" in result.get("spec", {}):
+    if is_new and child.group_kind == JOB and "template" in result.get("spec", {}):
         template = result["spec"]["template"]
         labels = _without(template.get("metadata", {}).get("labels", {}), *_JOB_LABELS)
         template = template | {"metadata": template.get("metadata", {}) | {"labels": labels}}
@@ -145,7 +145,9 @@ def _stable_name(metadata: Json) -> str:
 
 def _hide(child: ChildId, field: FieldChange, redact: Redact) -> FieldChange:
     # Hide the annotations of a Secret as well as its data, because some tools copy the whole Secret into an annotation.
-    is_secret = child[:2] == ("", "Secret") and field.path.startswith(("data", "stringData", "metadata.annotations"))
+    is_secret = child.group_kind == ("", "Secret") and field.path.startswith(
+        ("data", "stringData", "metadata.annotations")
+    )
 
     def hide(value: Any) -> Any:
         if isinstance(value, dict):

@@ -71,19 +71,19 @@ NO_DEPENDENTS = Dependents()
 
 def depends_on_pods(child: ChildId, entry: RecordedObject) -> bool:
     """Return whether the function `effects` needs the workload's pods in order to judge the change in `entry`."""
-    if entry.after is None or child[:2] not in _ROLLING:
+    if entry.after is None or child.group_kind not in _ROLLING:
         return False
-    return entry.before is None or (child[:2] == STATEFUL_SET and _changes_spec(entry))
+    return entry.before is None or (child.group_kind == STATEFUL_SET and _changes_spec(entry))
 
 
 def depends_on_claims(child: ChildId, entry: RecordedObject) -> bool:
     """Return whether the function `effects` needs the PersistentVolumeClaims in order to judge the change."""
-    return child[:2] == STATEFUL_SET and entry.is_deleted and entry.propagation != "Orphan"
+    return child.group_kind == STATEFUL_SET and entry.is_deleted and entry.propagation != "Orphan"
 
 
 def effects(child: ChildId, entry: RecordedObject, dependents: Dependents = NO_DEPENDENTS) -> Effects:
     """Return what happens to pods and data when the object `child` changes from `entry.before` to `entry.after`."""
-    if entry.is_deleted and (child[:2] in DATA or (child[:2] == ("", "Secret") and entry.after is None)):
+    if entry.is_deleted and (child.group_kind in DATA or (child.group_kind == ("", "Secret") and entry.after is None)):
         return dict.fromkeys([*[Effect.STOP] * (child.kind == "Namespace"), Effect.DELETE_DATA], "")
     if not runs_pods(child) or not _changes_spec(entry):
         return {}
@@ -103,7 +103,7 @@ def unknown_consequences(child: ChildId, entry: RecordedObject, recording: Recor
     """
     if is_owner:
         return "the function changes the object itself, and may do more in its next reconcile"
-    if child[:2] == _AUTOSCALER and entry.after is not None and _changes_spec(entry):
+    if child.group_kind == _AUTOSCALER and entry.after is not None and _changes_spec(entry):
         return f"{child} may scale its workload down"
     # The effects of a custom object depend on its controller, so they are normally unknown. The exception is an object
     # whose CRD is not installed yet. Such an object is new, so it has no pods or data that the change could harm.
@@ -115,7 +115,7 @@ def unknown_consequences(child: ChildId, entry: RecordedObject, recording: Recor
 def replacement_of(entry: RecordedObject) -> Replacement:
     """Return the consequences of deleting the stored object `entry.before` and creating `entry.after` in its place."""
     stored = Object.from_dict(entry.before or {})
-    return rules_for(*ChildId.of(stored)[:2]).replacement(stored, entry.after or {})
+    return rules_for(*ChildId.of(stored).group_kind).replacement(stored, entry.after or {})
 
 
 def _changes_spec(entry: RecordedObject) -> bool:
@@ -143,7 +143,7 @@ def _of_creation(child: ChildId, new: Json, pods: Sequence[Object]) -> Effects:
     A new workload adopts matching objects that have no controller. A deletion with ``--cascade=orphan`` or a restore
     from a backup can leave such objects behind.
     """
-    if child[:2] == STATEFUL_SET:
+    if child.group_kind == STATEFUL_SET:
         ownerless = by_ordinal(child.key.name, [pod for pod in pods if pod.controller is None])
         running = [range(ordinal, ordinal + 1) for ordinal in ownerless]
         restart = {Effect.RESTART: _ADOPTED} if any(_is_released(new, each) for each in ownerless) else {}
@@ -162,11 +162,11 @@ def _of_deletion(child: ChildId, entry: RecordedObject, dependents: Dependents) 
     result: Effects = {}
     if is_orphaning and new is None:
         result = {Effect.KEEP: ""}
-    elif is_orphaning and new and (child[:2] != STATEFUL_SET or replacement_of(entry).outcome == "pods adopted"):
+    elif is_orphaning and new and (child.group_kind != STATEFUL_SET or replacement_of(entry).outcome == "pods adopted"):
         result = _of_update(child, before, new, dependents.pods) or {Effect.KEEP: ""}
     elif old.get("replicas") != 0 or before.get("status", {}).get("replicas"):
         result = {Effect.RESTART if new and new.get("replicas") != 0 else Effect.STOP: ""}
-        if new and child[:2] == STATEFUL_SET:
+        if new and child.group_kind == STATEFUL_SET:
             result |= _of_scaling(child, new, _running(old, new, by_ordinal(child.key.name, dependents.pods)))
     if not is_orphaning and templates(old) and deletes_claims(old):
         result[Effect.DELETE_DATA] = "its retention policy has whenDeleted: Delete"
@@ -183,11 +183,11 @@ def _of_deletion(child: ChildId, entry: RecordedObject, dependents: Dependents) 
 
 def _of_update(child: ChildId, before: Json, new: Json, pods: Sequence[Object]) -> Effects:
     old = before["spec"]
-    if child[:2] == STATEFUL_SET:
+    if child.group_kind == STATEFUL_SET:
         return _of_stateful_set(child, before, new, by_ordinal(child.key.name, pods))
     if child.kind == "Pod":
         return {Effect.RESTART: ""} if _images(old) != _images(new) else {}
-    result = _of_rollout(before, new) if child[:2] in _ROLLING else {}
+    result = _of_rollout(before, new) if child.group_kind in _ROLLING else {}
     if new.get("replicas", 0) < old.get("replicas", 0):
         result[Effect.STOP] = ""
     elif child.kind == "DaemonSet" and _placement(old) != _placement(new):  # OnDelete does not prevent these deletions

@@ -79,7 +79,7 @@ class Recording:
         All objects that the dry runs created or changed appear on the first page.
         """
         kind = request.info.group, request.info.kind
-        written = {child.key: entry.after for child, entry in [*self.entries.items()] if child[:2] == kind}
+        written = {child.key: entry.after for child, entry in [*self.entries.items()] if child.group_kind == kind}
         items = [item for item in page.get("items") or () if Object.from_dict(item).key not in written]
         labels = LabelSelector.parse(request.query.get("labelSelector", ""))
         selector = FieldSelector.parse(request.query.get("fieldSelector", ""))
@@ -94,7 +94,7 @@ class Recording:
     def defined_resource(self, api_version: str, kind: str, plural: str) -> ResourceInfo | None:
         """Return the resource with this kind or plural, if it is defined by a CRD that was written in a dry run."""
         for child, entry in [*self.entries.items()]:
-            if child[:2] == CRD and entry.after and (defined := defined_kind(entry.after)):
+            if child.group_kind == CRD and entry.after and (defined := defined_kind(entry.after)):
                 spec = entry.after["spec"]
                 versions = [f"{defined[0]}/{version['name']}" for version in spec["versions"]]
                 if api_version in versions and (kind == defined[1] or plural == spec["names"]["plural"]):
@@ -103,8 +103,10 @@ class Recording:
 
     def creates_definition(self, child: ChildId) -> bool:
         """Return whether the CRD for the kind of `child` is not stored yet, and has only been created in a dry run."""
-        created = [entry.after for each, entry in [*self.entries.items()] if each[:2] == CRD and entry.before is None]
-        return child[:2] in map(defined_kind, filter(None, created))
+        created = [
+            entry.after for each, entry in [*self.entries.items()] if each.group_kind == CRD and entry.before is None
+        ]
+        return child.group_kind in map(defined_kind, filter(None, created))
 
     def would_resolve(self, message: str) -> bool:
         """Return whether an error reports a missing object that an earlier dry run has created, such as a Namespace."""

@@ -248,7 +248,7 @@ def _is_shown(child: ChildId, entry: RecordedObject) -> bool:
     The preview omits Events. It also omits pods that only get a temporary label while their StatefulSet is replaced.
     """
     is_held = child.kind == "Pod" and tracking.HELD_FOR in (entry.after or {}).get("metadata", {}).get("labels", {})
-    return child[:2] not in _EVENTS and not is_held
+    return child.group_kind not in _EVENTS and not is_held
 
 
 def _start(function: Callable[[], object]) -> Future[object]:
