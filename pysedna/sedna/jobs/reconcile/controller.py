@@ -10,13 +10,13 @@
 
 from __future__ import annotations
 
+import inspect
 import time
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, Generic, TypeVar
-from weakref import WeakKeyDictionary, proxy
 
 from informers import ApiError, Event, GroupVersionKind, Object, ObjectKey
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
@@ -45,7 +45,6 @@ from workqueue import ItemExponentialFailureRateLimiter
 
 S = TypeVar("S", bound=Base)
 _NAMES_PER_EVENT = 10
-_finders: WeakKeyDictionary[Controller, ByJob] = WeakKeyDictionary()
 
 
 @checked
@@ -85,9 +84,6 @@ def add_job_controller(
         manager.permit(kind.resource, "delete")  # to delete a job after its ttlSecondsAfterFinished
     if kind.lifecycle.has_sites:
         add_model_controller(manager, options)
-    # `by_job` refers to the controller through the event handlers of its informers. A weak dictionary never drops an
-    # entry whose value refers to its key, so the value must be weak too. The controller keeps `by_job` alive.
-    _finders[controller] = proxy(jobs.by_job)
     return controller
 
 
@@ -116,7 +112,10 @@ def cached_pods(manager: Manager) -> list[Object]:
 
 
 def _finders_of(manager: Manager) -> list[ByJob]:
-    return [_finders[controller] for controller in manager.controllers() if controller in _finders]
+    """Return the `ByJob` of each controller whose reconcile function is a method of a `JobReconciler`."""
+    functions = [inspect.unwrap(controller.reconciler) for controller in manager.controllers()]
+    instances = [function.__self__ for function in functions if inspect.ismethod(function)]
+    return [instance.by_job for instance in instances if isinstance(instance, JobReconciler)]
 
 
 class JobReconciler(Generic[S]):
