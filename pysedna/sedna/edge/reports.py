@@ -96,10 +96,12 @@ def _round(status: Status, content: Mapping[str, Any], now: str) -> Fields | Non
     if type(number) is not int or not 0 < number < 2**31 or finished:
         return None
     earlier = [condition for condition in conditions if is_round(condition)]
-    if earlier and str(earlier[-1].get("message", "")).startswith(f"Round {number} "):
+    # Sedna's schema has no field for the number of the round, so only the message shows that the round is known.
+    heading = f"Round {number} "
+    if earlier and str(earlier[-1].get("message", "")).startswith(heading):
         return None
     type_, reason = _ROUND
-    message = f"Round {number} reached at {now}"
+    message = f"{heading}reached at {now}"
     metrics = [f"{item['key']} {item['value']}" for item in federated_metrics(content)]
     if shown := [text for text in metrics if len(text) <= _MAX_ROUND_METRIC_LENGTH][:_MAX_ROUND_METRICS]:
         message += f": {', '.join(shown)}"
