@@ -11,7 +11,7 @@ from informers import Client, Event, ReflectorConfig, Registration, SharedInform
 from informers.kinds import POD
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.errors import QrmError
-from qrm.eviction.ranking import PodInfo
+from qrm.pod_info import PodInfo
 from qrm.pods import Pod
 from qrm.trimmed_pods import TrimmedPods
 

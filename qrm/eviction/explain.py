@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from qrm.eviction.policy import EvictionPolicy, Hold
-from qrm.eviction.ranking import PodInfo, kubelet_order, spared
+from qrm.eviction.ranking import kubelet_order, spared
 from qrm.oom.explain import table
+from qrm.pod_info import PodInfo
 
 
 def explain_evictions(pods: Iterable[PodInfo], *, evict_below: int | None = None) -> str:

@@ -16,7 +16,8 @@ from informers.kinds import POD
 from qrm.errors import QrmError
 from qrm.eviction.memory import MemoryMeter
 from qrm.eviction.policy import GRACE_SECONDS, RETRY_SECONDS, EvictionPolicy, Hold
-from qrm.eviction.ranking import PodInfo, evicted_for_memory, spared
+from qrm.eviction.ranking import evicted_for_memory, spared
+from qrm.pod_info import PodInfo
 from qrm.pod_sources import ApiPods
 from qrm.pods import Pod
 from qrm.reports import Record

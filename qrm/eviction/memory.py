@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from qrm.cgroups import CgroupFinder, children
 from qrm.errors import QrmError
-from qrm.eviction.ranking import PodInfo
+from qrm.pod_info import PodInfo
 
 
 class Memory(NamedTuple):

@@ -13,7 +13,8 @@ from collections import deque
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from qrm.eviction.ranking import PodInfo, kubelet_order
+from qrm.eviction.ranking import kubelet_order
+from qrm.pod_info import PodInfo
 from qrm.qos import IGNORED
 
 GRACE_SECONDS = 10

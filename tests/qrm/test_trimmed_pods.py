@@ -9,7 +9,8 @@ import pytest
 from informers import Object
 from qrm.ceilings import MIRROR_KEY
 from qrm.demo.sandbox import annotations_for
-from qrm.eviction.ranking import PodInfo, evicted_for_memory
+from qrm.eviction.ranking import evicted_for_memory
+from qrm.pod_info import PodInfo
 from qrm.pods import Pod
 from qrm.trimmed_pods import trim
 

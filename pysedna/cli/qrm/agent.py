@@ -297,11 +297,11 @@ def explain(
     from qrm.cgroups import CgroupFinder
     from qrm.eviction.explain import explain_evictions
     from qrm.eviction.memory import MemoryMeter
-    from qrm.eviction.ranking import PodInfo
     from qrm.node import MAP, SCORE_ADJ, cgroup_hierarchies, follows_map
     from qrm.oom.explain import estimate_containers
     from qrm.oom.explain import explain as explanation
     from qrm.oom.running import machine_memory, measure_memory, running_containers
+    from qrm.pod_info import PodInfo
     from qrm.pod_sources import FilePods
     from qrm.pods import Pod
 

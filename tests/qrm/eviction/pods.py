@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from qrm.demo.sandbox import MIB, annotations_for
-from qrm.eviction.ranking import PodInfo
+from qrm.pod_info import PodInfo
 from qrm.pods import Pod
 
 

@@ -10,7 +10,7 @@ import pytest
 from qrm import QrmError
 from qrm.demo.sandbox import MIB
 from qrm.eviction.memory import MemoryMeter
-from qrm.eviction.ranking import PodInfo
+from qrm.pod_info import PodInfo
 from qrm.pods import Pod
 from tests.qrm.eviction.cgroup_files import cgroup_v1, cgroup_v2
 

@@ -9,7 +9,7 @@ import pytest
 
 from qrm.demo.sandbox import annotations_for
 from qrm.eviction.policy import MAX_EVICTIONS, RETRY_SECONDS, WINDOW_SECONDS, EvictionPolicy, Hold
-from qrm.eviction.ranking import PodInfo
+from qrm.pod_info import PodInfo
 from qrm.pods import Pod
 from qrm.qos import IGNORED, LAST
 from tests.qrm.eviction.pods import info

@@ -7,7 +7,9 @@ from typing import Any
 import pytest
 
 from qrm.demo.sandbox import MIB
-from qrm.eviction.ranking import PodInfo, evicted_for_memory, kubelet_order, memory_request, spared
+from qrm.eviction.ranking import evicted_for_memory, kubelet_order, spared
+from qrm.memory_requests import memory_request
+from qrm.pod_info import PodInfo
 from qrm.pods import Pod
 from qrm.qos import IGNORED
 from tests.qrm.eviction.pods import info
