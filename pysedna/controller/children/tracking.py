@@ -33,10 +33,10 @@ COMPLETED = "completed.pysedna.io/"  # on the owner: its completed Jobs, see `ki
 PROPAGATION = "pysedna.io/deletion"  # on the owner: its deletion policy, see `propagation`
 PAUSED = "pysedna.io/paused"  # set by users, see `pause`. It is in `_TRACKING` so that it is never copied to a child
 SECRETS = "secrets.pysedna.io/"  # on the owner: the uids of its generated Secrets, see `kinds.secret`
-# On the owner: the StatefulSets that are being replaced, see `kinds.stateful_set.succession`.
+# On the owner: the StatefulSets that are being replaced, see `kinds.stateful_set.replacing`.
 REPLACING = "replacing.pysedna.io/"
 HELD_FOR = "pysedna.io/held-for"  # a label of a pod whose StatefulSet is being replaced, see `kinds.stateful_set.pods`
-# On a StatefulSet: its original whenDeleted policy during a replacement, see `kinds.stateful_set.succession`.
+# On a StatefulSet: its original whenDeleted policy during a replacement, see `kinds.stateful_set.replacing`.
 WHEN_DELETED = "pysedna.io/when-deleted"
 # On a PersistentVolumeClaim: the size that we last requested, see `kinds.stateful_set.claims`.
 REQUESTED_SIZE = "pysedna.io/requested-size"

@@ -2,7 +2,7 @@
 
 By default, the operator's code can neither open connections nor start programs. If the user allows side effects, the
 code can do both, but it still cannot reach a cluster except through pysedna's own clients. Other connections to an API
-server are rejected (see `ApiServers`), and subprocesses are directed to a fake API server (see `Decoy`).
+server are rejected (see `ApiServers`), and subprocesses are directed to a fake API server (see `RejectingServer`).
 
 The guard prevents accidents, but it is not a sandbox. It relies on Python's audit hooks. These hooks do not see what C
 libraries do, and code can evade them deliberately.
@@ -21,8 +21,8 @@ from typing import Any
 
 from informers.rest import wrap_new_clients
 from pysedna.controller.diff.api_servers import ApiServers
-from pysedna.controller.diff.decoy import Decoy
 from pysedna.controller.diff.dry_run import DryRun
+from pysedna.controller.diff.rejecting_server import RejectingServer
 
 WITHOUT_FLAG = "without --allow-side-effects"
 
@@ -55,22 +55,26 @@ def restrict_process(dry_run: DryRun, *, allow_side_effects: bool, kubeconfig: s
     :param allow_side_effects: allow subprocesses, and connections to anything but an API server
     :param kubeconfig: the file that the user has chosen, if any
     """
-    decoy = None
+    rejecting_server = None
     if allow_side_effects:
-        decoy = Decoy(lambda: dry_run.recording.rejections.append("use the cluster from a subprocess"))
-        _add_to_subprocesses(decoy.environment, lambda process: dry_run.recording.subprocesses.append(process))
+        rejecting_server = RejectingServer(
+            lambda: dry_run.recording.rejections.append("use the cluster from a subprocess")
+        )
+        _add_to_subprocesses(
+            rejecting_server.environment, lambda process: dry_run.recording.subprocesses.append(process)
+        )
     wrap_new_clients(dry_run.wrap)
-    sys.addaudithook(_Guard(dry_run, ApiServers(kubeconfig), decoy).audit)
+    sys.addaudithook(_Guard(dry_run, ApiServers(kubeconfig), rejecting_server).audit)
 
 
 class _Guard:
     """An audit hook that rejects forbidden connections and subprocesses.
 
-    `decoy` is the fake API server for subprocesses. It is None unless side effects are allowed.
+    `rejecting_server` is the fake API server for subprocesses. It is None unless side effects are allowed.
     """
 
-    def __init__(self, dry_run: DryRun, servers: ApiServers, decoy: Decoy | None) -> None:
-        self._dry_run, self._servers, self._decoy = dry_run, servers, decoy
+    def __init__(self, dry_run: DryRun, servers: ApiServers, rejecting_server: RejectingServer | None) -> None:
+        self._dry_run, self._servers, self._rejecting_server = dry_run, servers, rejecting_server
 
     def audit(self, event: str, arguments: tuple[Any, ...]) -> None:
         # We recognize an API server by its host name as well as by its IP address, because a host may have many
@@ -96,12 +100,12 @@ class _Guard:
         if isinstance(address, tuple):
             self._check_address(*address[:2])
             address = f"{address[0]}:{address[1]}"
-        if self._decoy is None and not _is_in_client():
+        if self._rejecting_server is None and not _is_in_client():
             self._dry_run.reject(f"connect to {address} {WITHOUT_FLAG}")
 
     def _check_program(self, command: Any, environment: Mapping[Any, Any] | None) -> None:
         # The error messages do not quote the program's arguments, because the arguments may contain a password.
-        if self._decoy is None:
+        if self._rejecting_server is None:
             self._dry_run.reject(f"start a subprocess {WITHOUT_FLAG}")
         words = [*map(os.fsdecode, command if isinstance(command, list | tuple) else [command or ""])]
         if any(map(_CHOOSES_CLUSTER.search, words)) or self._servers.are_named_in(words):
@@ -109,8 +113,8 @@ class _Guard:
         if environment is None:
             # The subprocess inherits our environment, whose variables must point it to the fake API server. The
             # operator's code may have overwritten these variables through os.environ, so restore them.
-            _export(self._decoy.environment)
-        elif any(environment.get(name) != value for name, value in self._decoy.environment.items()):
+            _export(self._rejecting_server.environment)
+        elif any(environment.get(name) != value for name, value in self._rejecting_server.environment.items()):
             self._dry_run.reject("start a program with its own environment, other than through the module subprocess")
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from informers import ForbiddenError
 from pysedna.controller import Context, Owns, Result
-from pysedna.controller.children.fights import ROUNDS
+from pysedna.controller.children.throttling import ROUNDS
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import (
     APP,
@@ -40,7 +40,7 @@ def app(programs: Programs) -> App:
     return App(programs.client)
 
 
-def fights(programs: Programs) -> list[str]:
+def throttlings(programs: Programs) -> list[str]:
     return [event.message for event in programs.recorder.events if event.reason == "ChildKeepsChanging"]
 
 
@@ -84,7 +84,7 @@ def test_a_fight_is_noticed_and_names_the_other_controller(
     for _ in range(2):
         app.edit(MAP, {"data": {"a": "theirs"}})
         programs.settle()
-    assert "kubectl-edit changed data.a" in fights(programs)[0]
+    assert "kubectl-edit changed data.a" in throttlings(programs)[0]
     assert app.get(MAP)["data"]["a"] == "theirs"
     programs.settle(300)
     assert app.get(MAP)["data"]["a"] == "ours"
@@ -105,7 +105,7 @@ def test_a_manifest_that_changes_in_every_reconcile_is_slowed_down(subresource: 
         for number in range(3):  # neither the creation nor the first update causes a reconcile
             app.edit(APP, {"metadata": {"labels": {"event": str(number)}}})
             programs.settle()
-        assert ["changes in every reconcile" in message for message in fights(programs)] == [True]
+        assert ["changes in every reconcile" in message for message in throttlings(programs)] == [True]
 
 
 @pytest.mark.parametrize(
@@ -123,7 +123,7 @@ def test_edits_of_a_child_are_not_a_fight(app: App, programs: Programs, edit: Ca
     for _ in range(ROUNDS + 2):
         programs.settle(60)
     assert app.get(SECRET)["data"]
-    assert (fights(programs), condition(app.get())["status"]) == ([], "True")
+    assert (throttlings(programs), condition(app.get())["status"]) == ([], "True")
 
 
 def test_an_edit_that_is_undone_again_and_again_is_a_fight(app: App, programs: Programs) -> None:
@@ -136,7 +136,7 @@ def test_an_edit_that_is_undone_again_and_again_is_a_fight(app: App, programs: P
     for _ in range(ROUNDS):
         programs.settle()
         app.edit(MAP, {"data": {"a": "theirs"}})
-    assert len(fights(programs)) == 1
+    assert len(throttlings(programs)) == 1
 
 
 def test_a_child_that_cannot_be_deleted_holds_up_no_other(app: App, programs: Programs) -> None:

@@ -4,8 +4,8 @@ import pytest
 
 from informers import ApiError, InvalidError, Object, ObjectKey
 from pysedna.controller import Context, OwnershipConflict, Owns, TemporaryError, owner_reference
-from pysedna.controller.children.fights import ROUNDS, Fights
 from pysedna.controller.children.plan import MISSING, Write
+from pysedna.controller.children.throttling import ROUNDS, WriteThrottle
 from pysedna.controller.children.tracking import ChildId, Owner
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, POD, App, Json, child, naming, pod_spec
@@ -87,13 +87,13 @@ def test_adopt_controlled_does_not_take_an_object_without_an_owner(app: App) -> 
     ("kind", "lasts", "is_slowed"), [("Pod", True, False), ("Pod", False, True), ("Secret", True, True)]
 )
 def test_creating_a_pod_again_is_a_fight_only_if_it_never_lasts(kind: str, lasts: bool, is_slowed: bool) -> None:
-    fights, owner = Fights(FakeClock()), Owner(Object.from_dict({"metadata": {"name": "a"}}), "test")
+    throttle, owner = WriteThrottle(FakeClock()), Owner(Object.from_dict({"metadata": {"name": "a"}}), "test")
     created, write = ChildId("", kind, ObjectKey("default", "a")), Write("apply", {}, "created", MISSING)
     for _ in range(ROUNDS):
-        fights.count(owner, created, write)
+        throttle.count(owner, created, write)
         if lasts:
-            fights.rest(created)
-    assert (fights.delay(owner, created, write) > 0) is is_slowed
+            throttle.rest(created)
+    assert (throttle.delay(owner, created, write) > 0) is is_slowed
 
 
 def test_forget_is_called_instead_of_reconcile_for_an_object_that_is_gone(app: App) -> None:

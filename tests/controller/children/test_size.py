@@ -7,10 +7,10 @@ import pytest
 from informers import ForbiddenError, Object, ObjectKey
 from pysedna.controller import Owns, TemporaryError
 from pysedna.controller.children import desired
-from pysedna.controller.children.fights import ROUNDS, Fights
 from pysedna.controller.children.plan import CHANGED, Write
 from pysedna.controller.children.result import Children, Outcome
 from pysedna.controller.children.retries import Request, Retries
+from pysedna.controller.children.throttling import ROUNDS, WriteThrottle
 from pysedna.controller.children.tracking import ChildId, Owner
 from pysedna.controller.loop.request_pool import one_by_one
 from pysedna.testing import FakeClient
@@ -25,12 +25,12 @@ def ids(count: int) -> list[ChildId]:
 
 
 def test_any_number_of_children_are_slowed_down_until_they_are_gone() -> None:
-    fights, children, write = Fights(FakeClock()), ids(2100), Write("apply", {}, "updated", CHANGED)
+    throttle, children, write = WriteThrottle(FakeClock()), ids(2100), Write("apply", {}, "updated", CHANGED)
     for each in children * ROUNDS:
-        fights.count(OWNER, each, write)
-    assert all(fights.delay(OWNER, each, write) for each in children)
-    fights.retain(children[:1])
-    assert [each for each in children if fights.delay(OWNER, each, write)] == children[:1]
+        throttle.count(OWNER, each, write)
+    assert all(throttle.delay(OWNER, each, write) for each in children)
+    throttle.retain(children[:1])
+    assert [each for each in children if throttle.delay(OWNER, each, write)] == children[:1]
 
 
 @pytest.mark.slow

@@ -8,8 +8,8 @@ import pytest
 
 from informers import InformersError, Json, Resource
 from pysedna.controller import Context, owner_reference
-from pysedna.controller.children.fights import ROUNDS
 from pysedna.controller.children.retention import KEEP
+from pysedna.controller.children.throttling import ROUNDS
 from pysedna.controller.children.tracking import PAUSED
 from pysedna.testing import FakeClient
 from pysedna.testing.apiserver.registry.patches import merge_patch

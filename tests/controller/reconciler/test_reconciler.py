@@ -24,7 +24,7 @@ from pysedna.controller import (
     Watch,
     crd,
 )
-from pysedna.controller.children import fights
+from pysedna.controller.children import throttling
 from pysedna.controller.reconciler.object_events import ObjectEvents
 from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
@@ -510,14 +510,14 @@ def test_orphaning_keeps_the_children_when_the_cache_is_ahead_of_the_events(
 
 
 def test_a_child_that_changes_in_every_reconcile_is_slowed_down(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(fights, "FIRST_DELAY", 3600)
+    monkeypatch.setattr(throttling, "FIRST_DELAY", 3600)
     numbers = map(str, itertools.count(1))
     world.start(applying(lambda size: [child(MAP, data={"number": next(numbers)})] * size), MAP)
     for runs in (1, 2):  # neither the creation nor the first update causes a reconcile
         eventually(lambda runs=runs: world.controller.status().runs == runs)
         world.controller.enqueue(ObjectKey(world.namespace, "a"))
-    eventually(lambda: world.controller.status().runs > fights.ROUNDS + 1)
-    assert world.get(MAP)["data"] == {"number": str(fights.ROUNDS + 1)}
+    eventually(lambda: world.controller.status().runs > throttling.ROUNDS + 1)
+    assert world.get(MAP)["data"] == {"number": str(throttling.ROUNDS + 1)}
     assert [event.reason for _, event in world.manager.recent_events()] == ["ChildKeepsChanging"]
     assert not any(event.log for _, event in world.manager.recent_events())  # the writer has logged it
     assert world.resize(0)["size"] == 0

@@ -3,7 +3,7 @@
 1. If the manifest asks for a larger volume, nothing is deleted. We enlarge the existing claims, and leave the stored
    claim template unchanged. See `claims`.
 2. With ``replace=True``, a change to any other immutable field replaces the StatefulSet, as soon as that is safe. The
-   new StatefulSet inherits the fields that other clients have set (see `succession`), and adopts the pods that are
+   new StatefulSet inherits the fields that other clients have set (see `replacing`), and adopts the pods that are
    compatible with its spec. During the replacement, the pods get a label, and an owner reference to the reconciled
    object, so that we do not lose track of them (see `pods`).
 3. A new StatefulSet may find ownerless pods to adopt, for example after a restore. We create the StatefulSet with
@@ -39,9 +39,9 @@ from pysedna.controller.children import changes, plan
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.kinds.rules import KindRules, OtherRequests, Postponed
-from pysedna.controller.children.kinds.stateful_set import claims, pods, succession
+from pysedna.controller.children.kinds.stateful_set import claims, pods, replacing
 from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
-from pysedna.controller.children.kinds.stateful_set.succession import REVISION
+from pysedna.controller.children.kinds.stateful_set.replacing import REVISION
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.readiness import readiness
@@ -123,13 +123,13 @@ class StatefulSetRules(KindRules):
         """Return the next write.
 
         We may have created the StatefulSet with fields that its manifest lacks, for example fields inherited in a
-        replacement. In that case, the next write gives up our ownership of those fields, see `succession.disown`.
+        replacement. In that case, the next write gives up our ownership of those fields, see `replacing.disown`.
         """
         write = super().next_write(child, stored)
         if write is None or stored is None or write.takes or child.read or is_paused(stored):
             return write
-        if succession.is_inheriting(stored):
-            disown = succession.disown(self._owner.latest, child, stored, self._saved(child.id.key))
+        if replacing.is_inheriting(stored):
+            disown = replacing.disown(self._owner.latest, child, stored, self._saved(child.id.key))
             return replace(disown, last=not self._dry_run)  # a dry run also shows the writes of the next reconcile
         return write
 
@@ -149,7 +149,7 @@ class StatefulSetRules(KindRules):
         """
         self._memory.followed_up.pop(child.id, None)
         old = stored.to_dict()
-        new = succession.successor(self._owner.latest, child, old)
+        new = replacing.successor(self._owner.latest, child, old)
         self._client.check_creatable(child.kind, new)
         self._check_no_claim_is_larger(child, stored)
         if self._dry_run:  # a dry run does not wait, but shows what will happen once the replacement is safe
@@ -158,8 +158,8 @@ class StatefulSetRules(KindRules):
             self._wait_until_replaceable(child, stored, new["spec"])
             self._detach_claims(stored)
             self._forget_predecessor(stored)
-            revision = ChildId(REVISION.group, REVISION.kind, succession.revision_key(stored.key))
-            saving = succession.saving(self._owner.latest, child, stored, new)
+            revision = ChildId(REVISION.group, REVISION.kind, replacing.revision_key(stored.key))
+            saving = replacing.saving(self._owner.latest, child, stored, new)
             self._record(stored.key, is_replaced=True)
             self._client.send(REVISION, revision, saving)
         for pod in self._pods(stored.key, LabelSelector.from_dict(old["spec"]["selector"])):
@@ -184,7 +184,7 @@ class StatefulSetRules(KindRules):
         if saved := self._saved(child.id.key):
             if self._dry_run:
                 raise ControllerError(f"{child.id} is in the middle of a replacement")
-            body = self._first_creatable(child, succession.choices(self._owner.latest, body, saved))
+            body = self._first_creatable(child, replacing.choices(self._owner.latest, body, saved))
             desired_spec = saved.desired_spec
             has_moved = ordinals(body["spec"]).start != ordinals(saved.predecessor["spec"]).start
         spec = body["spec"]
@@ -206,23 +206,23 @@ class StatefulSetRules(KindRules):
             return creation if "replicas" in spec else replace(creation, body=body)
         if saved or adopted:
             self._owner.check_alive()
-            body = succession.retaining_claims(body, desired_spec) if child.owns.update else body
-        return succession.inheriting(creation, body) if saved or body is not creation.body else creation
+            body = replacing.retaining_claims(body, desired_spec) if child.owns.update else body
+        return replacing.inheriting(creation, body) if saved or body is not creation.body else creation
 
-    def _saved(self, key: ObjectKey) -> succession.Saved | None:
+    def _saved(self, key: ObjectKey) -> replacing.Saved | None:
         if key not in self._recorded() or not self._owner.engine.kinds[STATEFUL_SET].owns.replace:
             return None
-        revision = get_live(self._client.resource(REVISION), succession.revision_key(key))
-        return succession.saved_in(revision, self._owner.latest)
+        revision = get_live(self._client.resource(REVISION), replacing.revision_key(key))
+        return replacing.saved_in(revision, self._owner.latest)
 
     def _recorded(self) -> set[ObjectKey]:
         """Return the StatefulSets that are being replaced, according to an annotation that users can edit."""
         owner, kinds = self._owner.obj, self._owner.engine.kinds
-        keys = succession.recorded(owner, self._owner.engine.name) if STATEFUL_SET in kinds else set()
+        keys = replacing.recorded(owner, self._owner.engine.name) if STATEFUL_SET in kinds else set()
         return {key for key in keys if kinds[STATEFUL_SET].trusts(key.namespace, owner=owner.key)}
 
     def _record(self, key: ObjectKey, *, is_replaced: bool) -> None:
-        self._owner.update(partial(succession.recording, self._owner.engine.name, key, is_replaced))
+        self._owner.update(partial(replacing.recording, self._owner.engine.name, key, is_replaced))
 
     def _first_creatable(self, child: Desired, choices: list[Json]) -> Json:
         """Return the first of `choices` that passes admission, or else the last choice.
@@ -250,10 +250,10 @@ class StatefulSetRules(KindRules):
     def _wait_until_replaceable(self, child: Desired, stored: Object, new_spec: Json) -> None:
         self._correct_status(stored)
         selector = LabelSelector.from_dict(stored.to_dict()["spec"]["selector"])
-        obstacle = succession.obstacle(child, stored, new_spec, self._pods(stored.key, selector))
-        if not obstacle and (write := succession.retain_claims(self._owner.engine.name, stored)):
+        obstacle = replacing.obstacle(child, stored, new_spec, self._pods(stored.key, selector))
+        if not obstacle and (write := replacing.retain_claims(self._owner.engine.name, stored)):
             stored = self._client.send(child.kind, child.id, write) or stored
-            obstacle = succession.NOT_OBSERVED
+            obstacle = replacing.NOT_OBSERVED
         if obstacle:
             self._enforce_retain(child, stored)
             # An earlier attempt to replace the StatefulSet may have added our label and an owner reference to the pods.
@@ -264,7 +264,7 @@ class StatefulSetRules(KindRules):
 
     def _correct_status(self, stored: Object) -> None:
         """Make the StatefulSet controller rewrite the status of `stored`, if it describes the replaced StatefulSet."""
-        if succession.has_status_of_predecessor(stored) and not self._dry_run:
+        if replacing.has_status_of_predecessor(stored) and not self._dry_run:
             patch = {"metadata": plan.preconditions(stored), "status": {"observedGeneration": None}}
             with suppress(ConflictError, NotFoundError):  # the StatefulSet has changed, so another reconcile follows
                 self._client.resource((stored.api_version, stored.kind)).patch(stored.key, patch, subresource="status")
@@ -287,7 +287,7 @@ class StatefulSetRules(KindRules):
         the server. If the StatefulSet is gone or terminating, the revision is needed to create the new StatefulSet. In
         that case, keep the revision and raise `Postponed`.
         """
-        if (revision := get_live(self._client.resource(REVISION), succession.revision_key(stored.key))) is not None:
+        if (revision := get_live(self._client.resource(REVISION), replacing.revision_key(stored.key))) is not None:
             live = get_live(self._client.resource((stored.api_version, stored.kind)), stored.key)
             if live is None or live.deletion_timestamp is not None:
                 raise Postponed("it is being replaced")
@@ -299,7 +299,7 @@ class StatefulSetRules(KindRules):
         """See `KindRules`. After an operator restart, the pods and claims of each StatefulSet are checked once."""
         if stored.deletion_timestamp is not None or is_paused(stored):
             return False
-        if succession.has_status_of_predecessor(stored):
+        if replacing.has_status_of_predecessor(stored):
             return True
         has_work = child.owns.replace or (child.owns.update and "volumeClaimTemplates" in stored["spec"])
         return has_work and self._memory.followed_up.get(child.id) != _state(child, stored)
@@ -326,7 +326,7 @@ class StatefulSetRules(KindRules):
     def _enforce_retain(self, child: Desired, stored: Object) -> None:
         """Release the claims if `stored` has ``whenDeleted: Retain``, and the manifest does not ask for Delete."""
         is_retained = not deletes_claims(child.manifest.get("spec", {}))
-        if child.owns.update and is_retained and succession.may_have_switched_to_retain(stored):
+        if child.owns.update and is_retained and replacing.may_have_switched_to_retain(stored):
             self._release_claims(stored)
 
     def _release_claims(self, stored: Object) -> None:
@@ -349,7 +349,7 @@ class StatefulSetRules(KindRules):
         Return a description of a pod that we still wait for, or "" if there is none.
         """
         self._forget_predecessor(stored)
-        self._client.change(stored, partial(succession.restore_policy, child))
+        self._client.change(stored, partial(replacing.restore_policy, child))
         if waiting := self._release_pods(stored):
             return waiting
         self._record(stored.key, is_replaced=False)
@@ -432,11 +432,11 @@ class StatefulSetRules(KindRules):
         if not owns.update:
             return  # we have no permission to edit claims
         complete = get_live(self._client.resource(STATEFUL_SET), stored.key) if owns.is_partial else stored
-        if complete is None or complete.uid != stored.uid or not succession.may_have_switched_to_retain(complete):
+        if complete is None or complete.uid != stored.uid or not replacing.may_have_switched_to_retain(complete):
             return
         # Do not wait if observedGeneration is missing, because the cluster may have no StatefulSet controller at all.
         if not self._dry_run and 0 < complete.get("status", {}).get("observedGeneration", 0) < complete.generation:
-            raise TemporaryError(f"{ChildId.of(stored)} cannot be deleted yet, because {succession.NOT_OBSERVED}")
+            raise TemporaryError(f"{ChildId.of(stored)} cannot be deleted yet, because {replacing.NOT_OBSERVED}")
         self._release_claims(complete)
 
     # Cleaning up interrupted replacements, in which the new StatefulSet will never be created
@@ -487,7 +487,7 @@ class StatefulSetRules(KindRules):
         held = self._pods(key, f"{HELD_FOR}={key.name}")
         for pod in (pod for pod in held if saved or self._owner.latest.is_referenced_by(pod)):
             self._client.change(pod, partial(pods.abandon, cause))
-        if saved and (revision := get_live(self._client.resource(REVISION), succession.revision_key(key))):
+        if saved and (revision := get_live(self._client.resource(REVISION), replacing.revision_key(key))):
             self._client.change(revision, lambda current: plan.deletion(current, cause))
         self._record(key, is_replaced=False)
 

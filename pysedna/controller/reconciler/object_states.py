@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from informers import Json
 from pysedna.controller.loop.controller import Controller
-from pysedna.controller.loop.metrics import NO_STATE, Census, ObjectState
+from pysedna.controller.loop.metrics import NO_STATE, ObjectState, ObjectStates
 from pysedna.controller.reconciler import status
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.reconciler.status_writer import status_of
 from pysedna.controller.reconciler.subject import is_custom
 
 
-def take_census(controller: Controller) -> Census:
+def object_states(controller: Controller) -> ObjectStates:
     """Count the objects of `controller`. Thread-safe.
 
     A reconciler's objects are counted by their stored conditions. But an object may have no such conditions, or the
@@ -29,7 +29,7 @@ def take_census(controller: Controller) -> Census:
         stored = states.get(key, NO_STATE)
         if stored.ready != "False" or stored.reason in status.PROGRESS_REASONS:
             states[key] = ObjectState("False", status.RECONCILE_FAILED, is_terminal or stored.stalled)
-    return Census(states.values(), left_behind)
+    return ObjectStates(states.values(), left_behind)
 
 
 def state_of(stored: Json) -> ObjectState:

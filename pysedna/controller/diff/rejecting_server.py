@@ -1,9 +1,9 @@
-"""`Decoy`: a fake API server. Environment variables make subprocesses use the decoy instead of the real API server.
+"""`RejectingServer`: a fake API server, which environment variables make subprocesses use instead of the real one.
 
 We cannot see the connections of another process, but kubectl, helm and the client libraries all find their cluster
-through the same environment variables. The decoy has no credentials and forwards nothing. It only reports each request.
-The object that is being reconciled then counts as "not previewed", even if the reconcile function ignores the failure
-of the subprocess.
+through the same environment variables. The fake server has no credentials and forwards nothing. It only reports and
+rejects each request. The object that is being reconciled then counts as "not previewed", even if the reconcile function
+ignores the failure of the subprocess.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 
-class Decoy:
+class RejectingServer:
     """A fake API server on the loopback interface.
 
     It listens until the process exits, because the operator may start a subprocess at any time.
@@ -40,7 +40,7 @@ class Decoy:
                 """Log nothing, so that the terminal shows only the preview."""
 
         server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        threading.Thread(target=server.serve_forever, name="decoy", daemon=True).start()
+        threading.Thread(target=server.serve_forever, name="rejecting-server", daemon=True).start()
         url = f"http://127.0.0.1:{server.server_port}"
         self._directory = tempfile.TemporaryDirectory(prefix="pysedna-diff-")  # removed when the process exits
         kubeconfig = Path(self._directory.name, "config")
@@ -50,17 +50,17 @@ class Decoy:
             "KUBERNETES_SERVICE_HOST": "127.0.0.1",
             "KUBERNETES_SERVICE_PORT": str(server.server_port),
             "HELM_KUBEAPISERVER": url,
-            "HELM_KUBECONTEXT": "decoy",
+            "HELM_KUBECONTEXT": "pysedna-diff",
         }
-        """The environment variables that point Kubernetes clients to the decoy."""
+        """The environment variables that point Kubernetes clients to this server."""
 
 
 def _kubeconfig(url: str) -> dict[str, object]:
     return {
         "apiVersion": "v1",
         "kind": "Config",
-        "current-context": "decoy",
-        "contexts": [{"name": "decoy", "context": {"cluster": "decoy", "user": "decoy"}}],
-        "clusters": [{"name": "decoy", "cluster": {"server": url}}],
-        "users": [{"name": "decoy", "user": {"token": "none"}}],
+        "current-context": "pysedna-diff",
+        "contexts": [{"name": "pysedna-diff", "context": {"cluster": "pysedna-diff", "user": "pysedna-diff"}}],
+        "clusters": [{"name": "pysedna-diff", "cluster": {"server": url}}],
+        "users": [{"name": "pysedna-diff", "user": {"token": "none"}}],
     }
