@@ -55,7 +55,7 @@ class Reference(Base, frozen=True, kw_only=True):
     name: Name
 
 
-class Worker(Base, frozen=True, kw_only=True):
+class WorkerSpec(Base, frozen=True, kw_only=True):
     """A worker, whose pods are created from a template. Raises ValueError if the template is invalid."""
 
     template: PodTemplate

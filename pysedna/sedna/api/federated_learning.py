@@ -15,18 +15,18 @@ from pysedna.sedna.api.common import (
     DisconnectedNode,
     Reference,
     Time,
-    Worker,
+    WorkerSpec,
 )
 from pysedna.sedna.api.workloads import CompletionStatus
 
 
-class AggregationWorker(Worker, frozen=True, kw_only=True):
+class AggregationWorker(WorkerSpec, frozen=True, kw_only=True):
     """The worker that combines the trainers' weights into the model."""
 
     model: Reference
 
 
-class TrainingWorker(Worker, frozen=True, kw_only=True):
+class TrainingWorker(WorkerSpec, frozen=True, kw_only=True):
     """A worker that trains on its own dataset."""
 
     dataset: Reference

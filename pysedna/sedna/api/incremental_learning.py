@@ -7,11 +7,11 @@ from typing import Annotated
 from msgspec import Meta
 
 from pysedna.controller import CustomResource
-from pysedna.sedna.api.common import API_VERSION, Base, HardExampleMining, Reference, Worker
+from pysedna.sedna.api.common import API_VERSION, Base, HardExampleMining, Reference, WorkerSpec
 from pysedna.sedna.api.learning import OUTPUT_KEYS, LearningDataset, LearningStatus, OutputDir, TrainSpec, Trigger
 
 
-class EvalSpec(Worker, frozen=True, kw_only=True):
+class EvalSpec(WorkerSpec, frozen=True, kw_only=True):
     """The worker that compares the new model with the deployed one."""
 
     initial_eval_model: Reference | None = None
@@ -27,7 +27,7 @@ class DeployedModel(Reference, frozen=True, kw_only=True):
     poll_period_seconds: Annotated[int, Meta(ge=1, extra_json_schema={"format": "int64"})] = 60
 
 
-class DeploySpec(Worker, frozen=True, kw_only=True):
+class DeploySpec(WorkerSpec, frozen=True, kw_only=True):
     """The inference worker, and the trigger that decides when a new model is deployed to it."""
 
     model: DeployedModel

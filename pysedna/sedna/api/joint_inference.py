@@ -17,7 +17,7 @@ from pysedna.sedna.api.common import (
     KeyValue,
     OpenObject,
     Reference,
-    Worker,
+    WorkerSpec,
 )
 from pysedna.sedna.api.workloads import ServiceStatus
 
@@ -42,7 +42,7 @@ _Scaling = Annotated[
 ]
 
 
-class EdgeWorker(Worker, frozen=True, kw_only=True):
+class EdgeWorker(WorkerSpec, frozen=True, kw_only=True):
     """The worker at the edge."""
 
     model: Reference
@@ -50,7 +50,7 @@ class EdgeWorker(Worker, frozen=True, kw_only=True):
     hpa: _Scaling = None
 
 
-class CloudWorker(Worker, frozen=True, kw_only=True):
+class CloudWorker(WorkerSpec, frozen=True, kw_only=True):
     """The worker in the cloud."""
 
     model: Reference

@@ -11,7 +11,7 @@ from typing import Annotated, Literal, TypeAlias
 from msgspec import Meta
 
 from pysedna.crds import rule
-from pysedna.sedna.api.common import Base, Condition, DisconnectedNode, Int64, Name, Time, Worker
+from pysedna.sedna.api.common import Base, Condition, DisconnectedNode, Int64, Name, Time, WorkerSpec
 
 TimeOfDay: TypeAlias = Annotated[
     str, Meta(pattern="^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$", description="A time of day, from 00:00 to 24:00.")
@@ -81,7 +81,7 @@ class TrainTrigger(Trigger, frozen=True, kw_only=True):
     condition: TrainCondition
 
 
-class TrainSpec(Worker, frozen=True, kw_only=True):
+class TrainSpec(WorkerSpec, frozen=True, kw_only=True):
     """The worker that trains the model, and the trigger that starts the training."""
 
     trigger: TrainTrigger

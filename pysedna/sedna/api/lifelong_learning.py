@@ -7,7 +7,7 @@ from typing import Annotated
 import msgspec
 
 from pysedna.controller import CustomResource
-from pysedna.sedna.api.common import API_VERSION, Base, Worker
+from pysedna.sedna.api.common import API_VERSION, Base, WorkerSpec
 from pysedna.sedna.api.learning import OUTPUT_KEYS, LearningDataset, LearningStatus, OutputDir, TrainSpec
 
 
@@ -16,8 +16,8 @@ class LifelongLearningJobSpec(Base, frozen=True, kw_only=True):
 
     dataset: LearningDataset
     train_spec: TrainSpec
-    eval_spec: Worker
-    deploy_spec: Worker
+    eval_spec: WorkerSpec
+    deploy_spec: WorkerSpec
     output_dir: OutputDir
     credential_name: str | None = None
 

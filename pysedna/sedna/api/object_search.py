@@ -5,15 +5,15 @@ from __future__ import annotations
 from typing import Annotated
 
 from pysedna.controller import CustomResource
-from pysedna.sedna.api.common import API_VERSION, NOT_EMPTY, Base, Worker
+from pysedna.sedna.api.common import API_VERSION, NOT_EMPTY, Base, WorkerSpec
 from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
 
 
 class ObjectSearchServiceSpec(Base, frozen=True, kw_only=True):
     """The worker that receives user queries, one tracking worker per camera, and the workers that compare objects."""
 
-    user_worker: Worker
-    tracking_workers: Annotated[list[Worker], NOT_EMPTY]
+    user_worker: WorkerSpec
+    tracking_workers: Annotated[list[WorkerSpec], NOT_EMPTY]
     reid_workers: DeploymentWorker
 
 

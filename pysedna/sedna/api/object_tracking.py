@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import Annotated
 
 from pysedna.controller import CustomResource
-from pysedna.sedna.api.common import API_VERSION, NOT_EMPTY, Base, Worker
+from pysedna.sedna.api.common import API_VERSION, NOT_EMPTY, Base, WorkerSpec
 from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
 
 
 class ObjectTrackingServiceSpec(Base, frozen=True, kw_only=True):
     """One tracking worker per camera, and the workers that compare objects."""
 
-    tracking_workers: Annotated[list[Worker], NOT_EMPTY]
+    tracking_workers: Annotated[list[WorkerSpec], NOT_EMPTY]
     reid_workers: DeploymentWorker
 
 

@@ -10,7 +10,7 @@ from typing import Annotated, Literal, TypeAlias
 
 from msgspec import Meta
 
-from pysedna.sedna.api.common import Base, Condition, Count, Int64, OpenObject, Time, Url, Worker
+from pysedna.sedna.api.common import Base, Condition, Count, Int64, OpenObject, Time, Url, WorkerSpec
 
 # The maximum number of pods per job. The limit exists because the cost of a reconcile grows with the number of pods.
 MOST_PODS = 1000
@@ -47,7 +47,7 @@ class DeploymentStrategy(Base, frozen=True, kw_only=True):
     rolling_update: RollingUpdate | None = None
 
 
-class DeploymentWorker(Worker, frozen=True, kw_only=True):
+class DeploymentWorker(WorkerSpec, frozen=True, kw_only=True):
     """A worker with the spec of a Deployment. Only `replicas` and `template` are used."""
 
     replicas: Count | None = None
@@ -59,7 +59,7 @@ class DeploymentWorker(Worker, frozen=True, kw_only=True):
     revision_history_limit: Count | None = None
 
 
-class JobWorker(Worker, frozen=True, kw_only=True):
+class JobWorker(WorkerSpec, frozen=True, kw_only=True):
     """A worker with the spec of a Job.
 
     Only `template`, `completions`, `parallelism`, `backoffLimit`, `activeDeadlineSeconds` and `ttlSecondsAfterFinished`

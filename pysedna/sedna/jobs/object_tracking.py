@@ -11,7 +11,7 @@ from typing import Any
 
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.api import DeploymentWorker, ObjectTrackingServiceSpec
-from pysedna.sedna.api.common import Worker as WorkerSpec
+from pysedna.sedna.api.common import WorkerSpec
 from pysedna.sedna.edge import EdgeSink
 from pysedna.sedna.jobs.children import names, problems
 from pysedna.sedna.jobs.children.job import Job

@@ -13,7 +13,7 @@ from informers.objects import unix_time
 from pysedna.sedna.jobs.children.problems import NORMAL
 from pysedna.sedna.jobs.reconcile.conditions import PAUSE
 from pysedna.sedna.status.rejections import shared_causes
-from pysedna.sedna.status.snapshot import ENDED, TERMINATING, Condition, Finding, Job, Node, Worker
+from pysedna.sedna.status.snapshot import ENDED, TERMINATING, Condition, Finding, Job, Node, WorkerPod
 
 FAILED_FOR = 24 * 3600.0  # seconds for which a failed job is reported as a problem
 WARNING_GRACE = 60.0  # seconds for which warnings about a new pod are normal
@@ -121,7 +121,7 @@ def _condition(job: Job, condition: Condition) -> Iterator[Finding]:
     yield job_finding(job, title, condition.message, advice, since=condition.since)
 
 
-def _worker(job: Job, worker: Worker, nodes: Mapping[str, Node], now: float) -> Iterator[Finding]:
+def _worker(job: Job, worker: WorkerPod, nodes: Mapping[str, Node], now: float) -> Iterator[Finding]:
     if worker.state in ENDED:
         return
     node = nodes.get(worker.node)
@@ -136,7 +136,7 @@ def _worker(job: Job, worker: Worker, nodes: Mapping[str, Node], now: float) -> 
         yield from shared_causes(worker.message, job, worker.since) or [worker_finding(job, worker, title, SEE_EVENTS)]
 
 
-def _worker_problems(job: Job, worker: Worker) -> Iterator[Finding]:
+def _worker_problems(job: Job, worker: WorkerPod) -> Iterator[Finding]:
     if worker.reason in ("ImagePullBackOff", "ErrImagePull") and worker.image:
         title = f"Image {worker.image} cannot be pulled"
         command = ("kubectl", "describe", "pod", worker.pod, "-n", job.namespace)
@@ -161,13 +161,13 @@ def lost_node(node: Node, job: Job | None = None) -> Finding:
     return Finding(title, title, node.message, advice, command, node.since, node.name, (job.id,) if job else ())
 
 
-def _missing_node(worker: Worker, job: Job) -> Finding:
+def _missing_node(worker: WorkerPod, job: Job) -> Finding:
     title = f"Node {worker.node} does not exist"
     advice = "Correct nodeName in the job's template, or add the node."
     return Finding(title, title, "", advice, ("kubectl", "get", "nodes"), worker.since, worker.node, (job.id,))
 
 
-def worker_finding(job: Job, worker: Worker, title: str, advice: str) -> Finding:
+def worker_finding(job: Job, worker: WorkerPod, title: str, advice: str) -> Finding:
     """Return a finding that concerns only this worker."""
     message = worker.message
     if worker.restarts:
@@ -188,6 +188,6 @@ def job_finding(
     return Finding(f"{job.id}: {title}", title, message, advice, command, since, node, (job.id,), ended=ended)
 
 
-def worker_name(worker: Worker) -> str:
+def worker_name(worker: WorkerPod) -> str:
     """Return the role of a worker, capitalized for use at the start of a sentence."""
     return worker.role[:1].upper() + worker.role[1:]

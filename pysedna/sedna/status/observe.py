@@ -49,7 +49,7 @@ from pysedna.sedna.status.snapshot import (
     State,
     StoppingPod,
     Training,
-    Worker,
+    WorkerPod,
     WorkerState,
 )
 
@@ -314,7 +314,7 @@ def _training(obj: Object, conditions: Sequence[Mapping[str, Any]], base: Mappin
     return Training(trigger, share, used, previous or str(obj.creation_timestamp), enough)
 
 
-def _stage(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, Condition]:
+def _stage(last: Mapping[str, Any], workers: Sequence[WorkerPod]) -> tuple[State, Condition]:
     """Return the state and the current condition of an incremental or lifelong learning job.
 
     The job's last condition describes the current state, and that condition's reason says what the job is waiting for.
@@ -349,7 +349,7 @@ def _current(kind: str, pods: Sequence[Object]) -> list[Object]:
     ]
 
 
-def _workers(kind: str, pods: Sequence[Object], warnings: Warnings, now: float) -> tuple[Worker, ...]:
+def _workers(kind: str, pods: Sequence[Object], warnings: Warnings, now: float) -> tuple[WorkerPod, ...]:
     def order(pod: Object) -> tuple[bool, str, int, str]:
         type_, index = (part or "" for part in labels.worker_of(pod.labels, kind))
         return type_ not in ("aggregation", "cloud"), type_, int(index) if index.isdecimal() else 0, pod.name
@@ -369,7 +369,7 @@ def _workers(kind: str, pods: Sequence[Object], warnings: Warnings, now: float) 
     return tuple(found)
 
 
-def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
+def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> WorkerPod:
     phase, blocker, bad = pod_state(pod), pod_problem(pod), _bad_container(pod, now)
     state, reason, message = _STATES[phase], "", ""
     if blocker is not None or (bad and phase is PodState.RUNNING):
@@ -388,7 +388,7 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
         bad = bad or _running_init_container(pod)
     elif phase is PodState.STOPPING:
         reason = TERMINATING
-    return Worker(
+    return WorkerPod(
         role=role,
         pod=pod.name,
         node=node_name(pod),

@@ -32,7 +32,7 @@ from pysedna.sedna.status.snapshot import (
     Snapshot,
     StoppingPod,
     Training,
-    Worker,
+    WorkerPod,
 )
 
 # The time limits, in seconds.
@@ -169,7 +169,7 @@ def _for_downloads(job: Job, nodes: Mapping[str, Node]) -> Iterator[Wait]:
             yield Wait(replace(worker_finding(job, pod, title, advice), id=title), SLOW)
 
 
-def _is_away(worker: Worker, nodes: Mapping[str, Node]) -> bool:
+def _is_away(worker: WorkerPod, nodes: Mapping[str, Node]) -> bool:
     node = nodes.get(worker.node)
     return bool(worker.node and nodes) and (node is None or not node.ready)
 

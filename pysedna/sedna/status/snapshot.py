@@ -18,7 +18,7 @@ from pysedna.sedna.jobs.rollouts import progress, records
 State = Literal["starting", "running", "succeeded", "failed"]
 WorkerState = Literal["starting", "running", "trouble", "succeeded", "failed"]
 ENDED = ("succeeded", "failed")
-TERMINATING = "Terminating"  # the value of `Worker.reason` while the worker's pod is being deleted
+TERMINATING = "Terminating"  # the value of `WorkerPod.reason` while the worker's pod is being deleted
 
 
 class _Value(msgspec.Struct, frozen=True, rename="camel"):
@@ -35,7 +35,7 @@ class Condition(_Value, frozen=True):
     message: str = ""
 
 
-class Worker(_Value, frozen=True):
+class WorkerPod(_Value, frozen=True):
     """A pod of a job.
 
     `role` is a human-readable name that is unique within the job. `reason` and `message` say what keeps the worker from
@@ -123,7 +123,7 @@ class Job(_Value, frozen=True):
     state: State
     since: str
     conditions: tuple[Condition, ...] = ()
-    workers: tuple[Worker, ...] = ()
+    workers: tuple[WorkerPod, ...] = ()
     disconnected: Mapping[str, str] = {}
     datasets: tuple[str, ...] = ()
     round: Round | None = None
@@ -131,7 +131,7 @@ class Job(_Value, frozen=True):
     deleted: str = ""
     finalizers: tuple[str, ...] = ()
     paused: bool = False
-    downloads: tuple[Worker, ...] = ()
+    downloads: tuple[WorkerPod, ...] = ()
 
     @property
     def id(self) -> str:

@@ -26,7 +26,7 @@ from pysedna.sedna.status.snapshot import (
     Server,
     Snapshot,
     ThisManager,
-    Worker,
+    WorkerPod,
 )
 from pysedna.sedna.status.web import StatusPage
 
@@ -70,7 +70,7 @@ def plant(count: int, *, calm: bool = False) -> Snapshot:
         ends = number % 11 == 7
         state = "succeeded" if ends else "running"
         workers = [
-            Worker(role, f"{name}-{role.replace(' ', '-')}", node, state, ago(age))
+            WorkerPod(role, f"{name}-{role.replace(' ', '-')}", node, state, ago(age))
             for role, node in zip(roles, nodes, strict=True)
         ]
         type_ = "Complete" if ends else "Running" if kind == JI else "Training"
