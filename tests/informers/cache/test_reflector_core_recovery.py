@@ -204,11 +204,14 @@ def test_a_resumed_watch_that_is_cut_at_once_again_is_a_failure(error):
     assert core.failure is not None
 
 
-@pytest.mark.parametrize(("seconds", "error", "resumes"), [(14.0, None, False), (8.0, ConnectionReset("cut"), True)])
-def test_a_watch_lasts_from_its_request_even_if_a_proxy_holds_back_the_headers(seconds, error, resumes):
+@pytest.mark.parametrize(
+    ("seconds", "error", "step"), [(14.0, None, RequestWatch), (8.0, ConnectionReset("cut"), RequestList)]
+)
+def test_if_a_proxy_holds_back_a_watch_until_its_end_only_an_end_on_time_shows_that_it_works(seconds, error, step):
     core = watching()
-    core.on_close(14.0)
-    assert core.next(14.0).timeout_seconds == 14
-    core.on_open(14.0 + seconds)
-    cut(core, 14.0 + seconds, error)
-    assert (type(core.next(14.0 + seconds)), core.resumes, core.failure) == (RequestWatch, resumes, None)
+    core.on_close(5.0)
+    assert core.next(5.0).timeout_seconds == 14
+    core.on_open(now := 5.0 + seconds)
+    cut(core, now, error)
+    assert (core.failure is None) == (step is RequestWatch)
+    assert isinstance(core.next(now + wait(core, now)), step)
