@@ -42,7 +42,9 @@ class ChildClient:
         :param quietly: if the write is an apply, drop its watch event so that the event triggers no reconcile
         """
         self.owner.check_not_deleted_meanwhile()
-        self.owner.check_still_selected(ask_server=write.method == "delete")  # only a deletion cannot be undone
+        # Nothing would undo a wrong deletion, or remove a child that the garbage collector does not know.
+        is_lasting = write.method == "delete" or not self.owner.latest.can_be_referenced(child.key.namespace)
+        self.owner.check_still_selected(ask_server=is_lasting)
         resource, manager = self.resource(kind), write.manager or self._engine.name
         version = write.body["metadata"]["resourceVersion"]
         if write.method == "delete":

@@ -113,6 +113,7 @@ class OwnedKinds:
         self._siblings = siblings
         self._reconciler, self._owners, self._adopt = reconciler, owners, adopt
         self._enqueue = enqueue
+        self._departed: set[ObjectKey] = set()  # the owners that have left the cache since their last reconcile began
         kinds = [kind_of(child.kind) for child in owns]
         self._own_versions = {kind: OwnVersions(partial(self._enqueue_owners, kind)) for kind in kinds}
         self.watches = [*map(self._watch, owns)]
@@ -138,12 +139,25 @@ class OwnedKinds:
         """The label selector of the cache of the reconciled kind."""
         return self._owners.label_selector
 
+    def observe_owner(self, event: Event) -> None:
+        """Note that an owner has left the cache. Its event queues a reconcile, which calls `begin_reconcile`."""
+        if event.new is None and not self.owner_selector.empty:
+            self._departed.add(event.object.key)
+
+    def begin_reconcile(self, owner: ObjectKey) -> None:
+        """Forget that `owner` has left the cache earlier. Call this before reading the owner from the cache."""
+        self._departed.discard(owner)
+
     def has_lost(self, owner: Owner) -> bool:
         """Return whether `owner` has left a cache that selects by label, so that another operator may have it now.
 
-        An owner that is being deleted never counts as lost, because its cleanup has to finish.
+        The owner stays lost until its next reconcile, even if it has come back meanwhile. An owner that is being
+        deleted never counts as lost, because its cleanup has to finish.
         """
-        return not (self.owner_selector.empty or owner.is_deleted or self._owners.has(owner.obj.key))
+        if self.owner_selector.empty or owner.is_deleted:
+            return False
+        key = owner.obj.key
+        return key in self._departed or not (self._owners.has(key) and self.owner_selector.matches(owner.obj.labels))
 
     def is_loading(self) -> bool:
         """Return whether any cache is still loading children. A cache whose sync has failed does not count."""

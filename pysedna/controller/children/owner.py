@@ -61,7 +61,7 @@ class OwnerHandle:
         if self.latest.is_deleted and not self._was_deleted_at_start:
             raise Cancelled("the object has been deleted")
 
-    def check_still_selected(self, *, ask_server: bool) -> None:
+    def check_still_selected(self, *, ask_server: bool = False) -> None:
         """Raise Cancelled if the owner no longer matches the label selector of its cache.
 
         Another operator may reconcile the owner now. This reconcile has an older spec, and would undo that work.
@@ -130,10 +130,20 @@ class OwnerHandle:
                     raise Cancelled("the object has been deleted")
             return True
 
+    def record(self, plan: Callable[[Object], Json | None]) -> None:
+        """Like `update`, for an annotation with facts about children. Such facts are guarded like the children."""
+
+        def guarded(obj: Object) -> Json | None:
+            if (body := plan(obj)) is not None:
+                self.check_still_selected()
+            return body
+
+        self.update(guarded)
+
     def annotate(self, name: str, value: str) -> None:
-        """Set an annotation, or remove it if `value` is empty."""
+        """Set an annotation with facts about children, or remove it if `value` is empty."""
         patch = {"metadata": {"annotations": {name: value or None}}}
-        self.update(lambda obj: None if obj.annotations.get(name, "") == value else patch)
+        self.record(lambda obj: None if obj.annotations.get(name, "") == value else patch)
 
     def add_finalizer(self, *, replacing: Collection[str] = ()) -> None:
         """Add the finalizer of the reconciler, and remove the finalizers in `replacing`.

@@ -11,6 +11,7 @@ from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, definition, job, naming
 from tests.controller.children.program import Programs
 
+ROLE = ("rbac.authorization.k8s.io/v1", "ClusterRole")
 OURS = CacheOptions(label_selector="!moved")
 MOVE = {"metadata": {"labels": {"moved": "true"}}}
 BEFORE = [child(MAP, "kept", data={"a": "1"}), child(MAP, "surplus"), job("migrate:1")]
@@ -32,6 +33,11 @@ def programs() -> Iterator[Programs]:
 @pytest.fixture
 def app(programs: Programs) -> App:
     return App(programs.client)
+
+
+def move_unseen(programs: Programs, app: App) -> None:
+    programs.lag.setdefault(APP[1], int(app.get().resource_version))
+    app.edit(APP, MOVE)
 
 
 def changes_children(programs: Programs, app: App, desired: list[Json], meanwhile: Callable[[], object]) -> bool:
@@ -64,11 +70,47 @@ def test_a_reconcile_writes_children_only_while_its_object_is_in_the_cache(
 
 @pytest.mark.parametrize("write", ["a deletion", "a replacement"])
 def test_no_child_of_a_moved_object_is_deleted_even_if_the_watch_lags(programs: Programs, app: App, write: str) -> None:
-    def move_unseen() -> None:
-        programs.lag.setdefault(APP[1], int(app.get().resource_version))
-        app.edit(APP, MOVE)
+    assert not changes_children(programs, app, WRITES[write], lambda: move_unseen(programs, app))
 
-    assert not changes_children(programs, app, WRITES[write], move_unseen)
+
+@pytest.mark.parametrize("write", WRITES)
+def test_a_reconcile_stays_cancelled_if_its_object_moves_back(programs: Programs, app: App, write: str) -> None:
+    def move_there_and_back() -> None:
+        app.edit(APP, MOVE)
+        programs.deliver_events()
+        app.edit(APP, {"metadata": {"labels": None}, "spec": None})
+
+    assert not changes_children(programs, app, WRITES[write], move_there_and_back)
+
+
+def test_a_moved_object_gets_no_child_that_would_outlive_it_even_if_the_watch_lags(
+    programs: Programs, app: App
+) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        move_unseen(programs, app)
+        context.apply_children([child(ROLE)])
+
+    programs.start(APP, reconcile, owns=[ROLE], finalize=lambda *_: None, cache=OURS)
+    programs.settle()
+    assert not programs.client.stored(*ROLE)
+
+
+def test_the_record_of_completed_jobs_on_a_moved_object_is_left_alone(programs: Programs, app: App) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        if "spec" in obj:
+            move_unseen(programs, app)
+        context.apply_children([] if "spec" in obj else [FIRST_JOB])
+
+    programs.start(APP, reconcile, owns=[JOB], cache=OURS)
+    programs.settle()
+    app.edit(JOB, {"status": {"conditions": [{"type": "Complete", "status": "True"}]}}, subresource="status")
+    programs.settle()
+    app.client.resource(JOB).delete(app.key, propagation="Background")
+    programs.settle()
+    assert (recorded := app.get().annotations)
+    app.edit(APP, {"spec": {"edited": True}})
+    programs.settle()
+    assert app.get().annotations == recorded
 
 
 def test_the_cleanup_of_a_deleted_object_goes_on_if_the_object_moves(programs: Programs, app: App) -> None:
@@ -76,13 +118,12 @@ def test_the_cleanup_of_a_deleted_object_goes_on_if_the_object_moves(programs: P
         app.edit(APP, MOVE)
         programs.deliver_events()
 
-    role = ("rbac.authorization.k8s.io/v1", "ClusterRole")
-    programs.start(APP, naming([child(role)]), owns=[role], finalize=finalize, cache=OURS)
+    programs.start(APP, naming([child(ROLE)]), owns=[ROLE], finalize=finalize, cache=OURS)
     programs.settle()
-    assert len(programs.client.stored(*role)) == 1
+    assert len(programs.client.stored(*ROLE)) == 1
     app.client.resource(APP).delete(app.key)
     programs.settle()
-    assert (app.get(), len(programs.client.stored(*role))) == (None, 0)
+    assert (app.get(), len(programs.client.stored(*ROLE))) == (None, 0)
 
 
 def test_an_object_that_opts_out_and_then_moves_is_forgotten_and_keeps_its_new_children(

@@ -222,7 +222,7 @@ class StatefulSetRules(KindRules):
         return {key for key in keys if kinds[STATEFUL_SET].trusts(key.namespace, owner=owner.key)}
 
     def _record(self, key: ObjectKey, *, is_replaced: bool) -> None:
-        self._owner.update(partial(replacing.recording, self._owner.engine.name, key, is_replaced))
+        self._owner.record(partial(replacing.recording, self._owner.engine.name, key, is_replaced))
 
     def _first_creatable(self, child: Desired, choices: list[Json]) -> Json:
         """Return the first of `choices` that passes admission, or else the last choice.
