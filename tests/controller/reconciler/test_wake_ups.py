@@ -103,6 +103,18 @@ def test_a_ready_that_another_client_has_written_is_corrected_later_each_time(ap
         assert condition(app.get())["reason"] == "ChildNotReady"
 
 
+def test_a_late_status_for_an_earlier_generation_is_corrected(app: App, programs: Programs) -> None:
+    programs.start(APP, naming([]), predicates=[generation_changed])
+    programs.settle()
+    late = app.get().to_dict()["status"]
+    generation = app.edit(APP, {"spec": {"edited": True}}).generation
+    programs.settle()
+    app.edit(APP, {"status": late | {"size": 1}}, subresource="status")
+    programs.settle()
+    programs.settle(1)
+    assert app.get()["status"]["observedGeneration"] == generation
+
+
 def test_the_verdict_of_a_reconciler_that_no_longer_selects_the_object_does_not_count() -> None:
     def fail(*_: object) -> None:
         raise TemporaryError("not now")
