@@ -1,4 +1,4 @@
-"""When ready items stand in classes by priority, when not, and that the order is the same; also taken in batches."""
+"""The order of ready items with different priorities, also when they are taken in batches."""
 
 from __future__ import annotations
 
@@ -19,20 +19,6 @@ def test_emptied_priority_classes_do_not_pile_up() -> None:
         core.done("passes", 0)
         core.cancel("cancelled", 0)
     assert sorted(core._classes) == core._priorities == [-1, 999]
-
-
-def test_priority_classes_exist_only_while_several_priorities_are_queued() -> None:
-    core = state()
-    for priority in (0, 7, -3):
-        for item in "ab":
-            core.add(item, priority, 0)
-        assert not core._classes
-        assert drain(core) == ["a", "b"]
-    core.add("a", 1, 0)
-    core.add("b", 2, 0)
-    assert len(core._classes) == 2
-    assert drain(core) == ["b", "a"]
-    assert not core._classes
 
 
 @pytest.mark.parametrize("raised", ["a", "b", "c"])

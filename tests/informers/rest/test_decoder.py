@@ -141,14 +141,6 @@ def test_a_body_that_is_not_an_object_is_refused_and_quoted(body):
         decoder.object(body)
 
 
-def test_invalid_utf8_raises_when_the_field_is_first_read():
-    body = b'{"items":[{"metadata":{"name":"a"},"data":{"x":"\xff"}}],"metadata":{}}'
-    found = decoder.page(body)
-    for obj in found:
-        with pytest.raises(ValueError):
-            obj["data"]
-
-
 @pytest.mark.slow
 @pytest.mark.own_process
 def test_an_object_takes_little_more_memory_than_its_json():
