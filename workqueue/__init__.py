@@ -1,4 +1,4 @@
-"""Work queues for controllers, with deduplication, delays, rate limits and priorities.
+"""Work queues for controllers, with deduplication, delays, rate limits, priorities and fair sharing.
 
 Use `WorkQueue` with threads and `AsyncWorkQueue` with asyncio. Both queues follow the same rules, which
 `workqueue.core` implements as a pure state machine. `workqueue.metrics` exports Prometheus metrics. `workqueue.testing`

@@ -21,7 +21,7 @@ T = TypeVar("T", bound=Hashable)
 
 
 class WorkQueue(QueueShell[T]):
-    """A thread-safe work queue with deduplication, delays, rate limits and priorities.
+    """A thread-safe work queue with deduplication, delays, rate limits, priorities and fair sharing.
 
     Items can be any hashable objects. Equal items are queued only once, and are never processed by two threads at once.
     Each `get` must be followed by `done`, and between the two calls the item is *in process*. If the item is added
@@ -33,7 +33,10 @@ class WorkQueue(QueueShell[T]):
     provided that this item has been ready for more than `max_priority_age` seconds. This happens in at most one of
     every `AGEING_INTERVAL` (8) calls.
 
-    While the queue holds its lock, the only user code that it calls is the clock and the items' `__hash__` and
+    With a `flow` function, that order holds within each flow. Among the flows that have ready items of one priority,
+    the flow that has used the least time between `get` and `done` is next, and equals take turns.
+
+    While the queue holds its lock, the only user code that it calls is the clock, `flow`, and the items' `__hash__` and
     `__eq__`. Do not call the queue from a signal handler or a finalizer such as `__del__`.
 
     >>> queue = WorkQueue()
@@ -50,6 +53,9 @@ class WorkQueue(QueueShell[T]):
     :param metrics: exports the queue's metrics, provided that the queue has a name; None disables metrics
     :param max_priority_age: seconds after which a ready item may be returned ahead of items with a higher priority;
         None orders strictly by priority
+    :param flow: takes an item, and returns its flow as a hashable value, such as the item's namespace. Within a
+        priority, the flows share the workers' time equally. The function must be quick, and must not call the queue.
+        If it raises an exception, the item is not added. With None, all items of a priority are first in, first out
     """
 
     def _init_waiting(self) -> None:

@@ -12,7 +12,7 @@ import logging
 import math
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
 from operator import index
 from typing import Generic, TypeVar
 
@@ -30,7 +30,7 @@ T = TypeVar("T", bound=Hashable)
 class QueueShell(ABC, Generic[T]):
     """A work queue without `get` and the other methods that wait. All methods here may be called from any thread.
 
-    While the queue holds its lock, the only user code that it calls is the clock and the items' `__hash__` and
+    While the queue holds its lock, the only user code that it calls is the clock, `flow`, and the items' `__hash__` and
     `__eq__`. Do not call the queue from a signal handler or a finalizer such as `__del__`. See `WorkQueue` for the
     arguments.
     """
@@ -44,11 +44,12 @@ class QueueShell(ABC, Generic[T]):
         clock: Clock | None = None,
         metrics: QueueMetricsProvider | None = None,
         max_priority_age: float | None = 30.0,
+        flow: Callable[[T], Hashable] | None = None,
     ) -> None:
         self.name = name
         self._clock: Clock = MonotonicClock() if clock is None else clock
         self._now = self._clock.now
-        self._core: QueueState[T] = QueueState(max_priority_age=max_priority_age, name=name)
+        self._core: QueueState[T] = QueueState(max_priority_age=max_priority_age, flow=flow, name=name)
         if rate_limiter is None:
             rate_limiter = ItemExponentialFailureRateLimiter(0.005, 1000.0, clock=self._clock)
         self._limiter: RateLimiter[T] = rate_limiter

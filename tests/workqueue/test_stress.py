@@ -159,9 +159,11 @@ def test_no_item_is_lost_doubled_or_early_among_threads() -> None:
 
 
 @pytest.mark.slow
-def test_no_item_is_lost_doubled_or_early_among_tasks_and_threads() -> None:
+def test_no_item_is_lost_doubled_or_early_among_tasks_and_threads_with_flows() -> None:
     log = WorkLog()
-    queue: AsyncWorkQueue[int] = AsyncWorkQueue(rate_limiter=log.wrap_limiter(limiter()), max_priority_age=0.05)
+    queue: AsyncWorkQueue[int] = AsyncWorkQueue(
+        rate_limiter=log.wrap_limiter(limiter()), max_priority_age=0.05, flow=lambda item: item % 7
+    )
     asyncio.run(play_among_tasks_and_threads(log, queue, ITEMS))
     check_the_load_was_one(check_log(log.events(), queue.statistics()))
 
