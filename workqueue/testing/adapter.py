@@ -142,7 +142,7 @@ class QueueAdapter(ABC):
         raise _lacks(self, "cancel")
 
     def advance(self, seconds: float) -> None:
-        """Advance the queue's clock. Required for delays, rate limits and `max_priority_age`.
+        """Advance the queue's clock. Required for delays, rate limits, `max_priority_age` and `flow`.
 
         :param seconds: how far to move the clock forward
         """
@@ -204,7 +204,7 @@ def check_adapter(adapter: QueueAdapter, capabilities: QueueCapabilities, *, tim
     """
     needed = [(name, what) for what, names in _NEEDED_BY.items() if getattr(capabilities, what) for name in names]
     if timed:
-        needed.append(("advance", "delays, rate_limits and ageing"))
+        needed.append(("advance", "delays, rate_limits, ageing and flows"))
     for name, what in needed:
         if _is_inherited(adapter, name):
             raise TypeError(f"{type(adapter).__name__} has no {name}(): implement it or disable {what}")

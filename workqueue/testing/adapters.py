@@ -6,7 +6,7 @@ Each adapter gives its queue a fake clock, metrics, and a rate limiter whose del
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine, Hashable, Mapping
 from dataclasses import asdict
 from typing import Any, Generic, TypeVar
 
@@ -43,7 +43,13 @@ class CommonAdapter(QueueAdapter):
 
     queue: Any
 
-    def __init__(self, make: Callable[..., Any], clock: FakeClock, max_priority_age: float | None) -> None:
+    def __init__(
+        self,
+        make: Callable[..., Any],
+        clock: FakeClock,
+        max_priority_age: float | None,
+        flow: Callable[[int], Hashable] | None,
+    ) -> None:
         self.clock = clock
         self._provider = PrometheusQueueMetrics()
         self.queue = make(
@@ -51,6 +57,7 @@ class CommonAdapter(QueueAdapter):
             clock=clock,
             metrics=self._provider,
             max_priority_age=max_priority_age,
+            flow=flow,
             rate_limiter=ItemExponentialFailureRateLimiter(1.0, 1000.0, clock=clock),
         )
 
@@ -108,15 +115,20 @@ class WorkQueueAdapter(CommonAdapter):
 
     :param make: a class or factory with the parameters of `WorkQueue`
     :param max_priority_age: seconds, passed to the queue; give `queue_machine` the same value
+    :param flow: returns an item's flow, passed to the queue; give `queue_machine` the same function
     """
 
     queue: WorkQueue[int]
 
     def __init__(
-        self, make: Callable[..., WorkQueue[int]] = WorkQueue, *, max_priority_age: float | None = None
+        self,
+        make: Callable[..., WorkQueue[int]] = WorkQueue,
+        *,
+        max_priority_age: float | None = None,
+        flow: Callable[[int], Hashable] | None = None,
     ) -> None:
         clock = WatchedClock()
-        super().__init__(make, clock, max_priority_age)
+        super().__init__(make, clock, max_priority_age, flow)
         self.clock: WatchedClock = clock
 
     def get(self, limit: int) -> list[int] | None:
@@ -175,14 +187,19 @@ class AsyncWorkQueueAdapter(CommonAdapter):
 
     :param make: a class or factory with the parameters of `AsyncWorkQueue`
     :param max_priority_age: seconds, passed to the queue; give `queue_machine` the same value
+    :param flow: returns an item's flow, passed to the queue; give `queue_machine` the same function
     """
 
     queue: AsyncWorkQueue[int]
 
     def __init__(
-        self, make: Callable[..., AsyncWorkQueue[int]] = AsyncWorkQueue, *, max_priority_age: float | None = None
+        self,
+        make: Callable[..., AsyncWorkQueue[int]] = AsyncWorkQueue,
+        *,
+        max_priority_age: float | None = None,
+        flow: Callable[[int], Hashable] | None = None,
     ) -> None:
-        super().__init__(make, FakeClock(), max_priority_age)
+        super().__init__(make, FakeClock(), max_priority_age, flow)
         self._loop = asyncio.new_event_loop()
 
     def get(self, limit: int) -> list[int] | None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from copy import deepcopy
 from dataclasses import dataclass
@@ -32,6 +32,7 @@ def queue_machine(
     *,
     capabilities: QueueCapabilities | None = None,
     max_priority_age: float | None = None,
+    flow: Callable[[int], Hashable] | None = None,
     retry_delay: Callable[[int], float] = exponential,
     call_timeout: float = 10.0,
 ) -> type[RuleBasedStateMachine]:
@@ -46,6 +47,7 @@ def queue_machine(
     - No item is handed out before it is due.
     - Items are handed out by priority and then in the order in which they became ready. As in `WorkQueue`, an item that
       has been ready for more than `max_priority_age` seconds sometimes comes first.
+    - With `flow`, the flow that has used the least worker time is next within a priority.
     - A blocking call ends exactly when it should.
     - Each value that the adapter's `numbers()` returns is correct.
 
@@ -58,6 +60,7 @@ def queue_machine(
     :param capabilities: the features that the queue supports; by default all features of `WorkQueue`
     :param max_priority_age: the queue's `max_priority_age` in seconds, or None if the queue orders strictly by
         priority. Choose a few seconds, so that items often reach that age
+    :param flow: the queue's `flow` function, or None if the queue has no flows. The items are the ints from 0 to 4
     :param retry_delay: a function that takes an item's number of earlier failures, and returns the delay in seconds
         that the queue's rate limiter should choose. By default, the delay doubles from 1 s up to 1000 s
     :param call_timeout: how many real seconds to wait for a blocking call that is expected to end
@@ -65,7 +68,7 @@ def queue_machine(
     """
     given = QueueCapabilities() if capabilities is None else capabilities
     ages = max_priority_age if given.priorities and given.order else None
-    settings = _Settings(make_adapter, given, ages, retry_delay, call_timeout)
+    settings = _Settings(make_adapter, given, ages, flow if given.order else None, retry_delay, call_timeout)
 
     class QueueMachine(_QueueMachine):
         settings_of_queue = settings
@@ -82,12 +85,14 @@ class _Settings:
     make_adapter: Callable[[], QueueAdapter]
     capabilities: QueueCapabilities
     max_priority_age: float | None
+    flow: Callable[[int], Hashable] | None
     retry_delay: Callable[[int], float]
     call_timeout: float
 
     @property
     def timed(self) -> bool:
-        return self.capabilities.delays or self.capabilities.rate_limits or self.max_priority_age is not None
+        can = self.capabilities
+        return can.delays or can.rate_limits or self.max_priority_age is not None or self.flow is not None
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,7 +170,9 @@ class _QueueMachine(RuleBasedStateMachine):
         super().__init__()
         settings = self.settings_of_queue
         self.can = settings.capabilities
-        self.model = QueueModel(max_priority_age=settings.max_priority_age, retry_delay=settings.retry_delay)
+        self.model = QueueModel(
+            max_priority_age=settings.max_priority_age, flow=settings.flow, retry_delay=settings.retry_delay
+        )
         self.gets: list[_Get] = []
         self.drains: list[_Drain] = []
         self.step_log: list[str] = []

@@ -14,7 +14,8 @@ from tests.workqueue.testing.faults import find
 from tests.workqueue.testing.model_adapter import ModelAdapter
 from workqueue import Statistics, WorkQueue
 from workqueue.aio import AsyncWorkQueue
-from workqueue.testing import AsyncWorkQueueAdapter, RuleBroken, WorkQueueAdapter, queue_machine
+from workqueue.flows import Fifo
+from workqueue.testing import AsyncWorkQueueAdapter, QueueCapabilities, RuleBroken, WorkQueueAdapter, queue_machine
 from workqueue.testing.model import QueueModel
 
 pytestmark = pytest.mark.slow  # all together; it is the kit that is tested, not the interpreter
@@ -83,6 +84,7 @@ class RerunKeepsPriorityOfTheRun(QueueModel):
         super().done(item)
         if item in self.queued:
             self.queued[item].priority = max(self.queued[item].priority, priority)
+            self._update_shares()
 
 
 class LastPriorityWins(QueueModel):
@@ -90,6 +92,7 @@ class LastPriorityWins(QueueModel):
         super()._add(item, delay, priority)
         if item in self.queued and priority is not None:
             self.queued[item].priority = priority
+            self._update_shares()
 
 
 class RiseKeepsItsPlace(QueueModel):
@@ -206,17 +209,40 @@ class CountsWhatIsThereAlready(QueueModel):
         super()._add(item, delay, priority)
 
 
-FAULTS = [fault for fault in QueueModel.__subclasses__() if fault.__module__ == __name__]
+def faults_of(base: type) -> list[type]:
+    return [fault for fault in base.__subclasses__() if fault.__module__ == __name__]
 
 
 def test_the_model_passes_the_state_machine() -> None:
     find(queue_machine(ModelAdapter, max_priority_age=MAX_AGE, call_timeout=0.0), 40)
 
 
-@pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.__name__)
+@pytest.mark.parametrize("fault", faults_of(QueueModel), ids=lambda fault: fault.__name__)
 def test_the_state_machine_finds_a_bug_injected_into_the_model(fault: type[QueueModel]) -> None:
     with pytest.raises(RuleBroken):
         find(queue_machine(lambda: ModelAdapter(fault), max_priority_age=MAX_AGE, call_timeout=0.0), 1000)
+
+
+# -- faults of flows
+
+
+@pytest.mark.parametrize(
+    ("name", "fault"),
+    [
+        ("workqueue.core.FairQueue", Fifo),
+        ("workqueue.flows.FairQueue.charge", Fifo.charge),
+        ("workqueue.flows.TURN_COST", 0.0),
+    ],
+    ids=["flows are ignored", "runs are free", "turns are free"],
+)
+def test_the_state_machine_finds_an_unfair_queue(name: str, fault: object, monkeypatch: pytest.MonkeyPatch) -> None:
+    def flow(item: int) -> int:
+        return item % 2
+
+    monkeypatch.setattr(name, fault)
+    can = QueueCapabilities(priorities=False, delays=False, rate_limits=False, blocking=False, drain=False)
+    with pytest.raises(RuleBroken, match="was handed out before"):
+        find(queue_machine(lambda: WorkQueueAdapter(flow=flow), capabilities=can, flow=flow), 300)
 
 
 # -- faults of queues that wait
@@ -269,13 +295,13 @@ class UnwokenDrainOfTasks(AsyncWorkQueue[int]):
         pass
 
 
-@pytest.mark.parametrize("fault", WorkQueue.__subclasses__(), ids=lambda fault: fault.__name__)
+@pytest.mark.parametrize("fault", faults_of(WorkQueue), ids=lambda fault: fault.__name__)
 def test_the_state_machine_finds_a_bug_injected_into_the_blocking_queue(fault: type[WorkQueue[int]]) -> None:
     with pytest.raises((RuleBroken, Flaky)):  # Flaky: it was found, but not again when Hypothesis repeated the steps
         find(queue_machine(lambda: WorkQueueAdapter(fault), call_timeout=0.2), 300)
 
 
-@pytest.mark.parametrize("fault", AsyncWorkQueue.__subclasses__(), ids=lambda fault: fault.__name__)
+@pytest.mark.parametrize("fault", faults_of(AsyncWorkQueue), ids=lambda fault: fault.__name__)
 def test_the_state_machine_finds_a_bug_injected_into_the_asyncio_queue(fault: type[AsyncWorkQueue[int]]) -> None:
     with pytest.raises(RuleBroken):
         find(queue_machine(lambda: AsyncWorkQueueAdapter(fault), call_timeout=0.0), 300)
