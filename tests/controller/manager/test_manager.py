@@ -26,6 +26,7 @@ from pysedna.controller import (
     RunnableFailed,
     ShutdownTimeout,
 )
+from pysedna.testing import FakeClient
 from pysedna.testing.cluster import LocalCluster
 from tests.support.cluster import Cluster
 from tests.support.http import http_get
@@ -113,6 +114,24 @@ def test_initial_objects_are_queued_at_low_priority_and_changes_at_normal(
     assert seen["later"].wait(TIMEOUT)
     assert priorities == {"first": -100, "later": 0}
     assert first.name == "first"
+
+
+def test_an_object_does_not_wait_for_the_backlog_of_another_namespace(run: RunManager) -> None:
+    order: list[str] = []
+    proceed = threading.Event()
+
+    def reconcile(key: ObjectKey, context: Context) -> None:
+        proceed.wait(TIMEOUT)
+        order.append(key.namespace)
+
+    manager = Manager(FakeClient(), name="m", http=None)
+    controller = manager.controller("maps", CONFIG_MAP, reconcile, workers=1)
+    run(manager)
+    for key in [*(f"busy/{number}" for number in range(50)), "quiet/a"]:
+        controller.enqueue(key)
+    proceed.set()
+    eventually(lambda: len(order) == 51)
+    assert order.index("quiet") <= 2
 
 
 def test_a_child_leads_to_its_owner(
