@@ -5,9 +5,11 @@ The other packages of this project may import the names below. Users of the libr
 
 from informers.rest.client import ClientOptions, wrap_new_clients
 from informers.rest.decoder import Malformed, ObjectDecoder
+from informers.rest.repair import MAX_DEPTH, cut_below, is_deeper_than, repair_text
 from informers.rest.request import Backend, Command, Request, check_key, yaml_safe
 
 __all__ = [
+    "MAX_DEPTH",
     "Backend",
     "ClientOptions",
     "Command",
@@ -15,6 +17,9 @@ __all__ = [
     "ObjectDecoder",
     "Request",
     "check_key",
+    "cut_below",
+    "is_deeper_than",
+    "repair_text",
     "wrap_new_clients",
     "yaml_safe",
 ]

@@ -3,8 +3,17 @@
 The module `fast_decoder` decodes a page or an event in one pass, but only if it already knows all field names of the
 objects. Otherwise the slower code in this module decodes the objects, and adds the new field names to the fast decoder.
 
-An invalid object does not affect the other objects. An invalid list item is skipped, logged and recorded in
-`ObjectList.unreadable`. An invalid watch event is returned as a `Malformed`.
+All objects from an API server pass through this module, so this is where an odd object is kept from harming the others:
+
+- Text that is not valid Unicode becomes U+FFFD.
+- If managedFields are nested more than `MAX_DEPTH` levels deep, they are left out. Otherwise any user could hide a pod
+  from controllers. The API server keeps the managedFields if an update has none, so nothing is lost.
+- An object with another field of that depth is *unreadable*, because an update that sent back a shortened copy would
+  destroy data. The object is returned in a shortened form only once it is being deleted, so that a controller can
+  remove its finalizer, and a cache can drop the object.
+
+An unreadable list item is skipped, and recorded in `ObjectList.unreadable`. An unreadable watch event is returned as a
+`Malformed`. The log names each odd object of a list or a watch once.
 
 An `ObjectDecoder` belongs to one resource of one client, and is thread-safe.
 """
@@ -12,9 +21,10 @@ An `ObjectDecoder` belongs to one resource of one client, and is thread-safe.
 from __future__ import annotations
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
+from functools import lru_cache
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -22,19 +32,24 @@ from informers.errors import ApiError, MalformedResponseError
 from informers.key import ObjectKey
 from informers.list_watch import ObjectList, WatchEvent
 from informers.objects.object import BROKEN, Object, build
-from informers.objects.source import FieldCache, ObjectSource
+from informers.objects.source import FieldCache, ObjectSource, decode_fields
 from informers.redaction import redact, redact_status
-from informers.rest import deep_json
 from informers.rest.fast_decoder import COMMON, ListMeta, PageOf, maker
+from informers.rest.repair import MAX_DEPTH, REPLACEMENT, cut_below, is_deeper_than, is_utf8, repair_text
 
 _log = logging.getLogger(__name__)
 
-_Fields = dict[str, msgspec.Raw]
+T = TypeVar("T")
+
+# Deep JSON is cut a little below `MAX_DEPTH`. The result can be decoded, but an object in it still counts as too deep.
+_CUT_DEPTH = MAX_DEPTH + 10
+_REMEMBERED_WARNINGS = 1024
+_INVALID = (*BROKEN, ValueError, KeyError)
 
 
 @dataclass(frozen=True, slots=True)
 class Malformed:
-    """A watch event whose object is invalid or has no name. `key` is None if the object's key is unreadable too."""
+    """An event or a list item whose object is unreadable. `key` is None if the object's key is unreadable too."""
 
     key: ObjectKey | None
     reason: str
@@ -42,12 +57,6 @@ class Malformed:
 
 
 class _Page(msgspec.Struct, gc=False):
-    items: list[_Fields] | None
-    metadata: ListMeta = msgspec.field(default_factory=ListMeta)
-    kind: str | None = None
-
-
-class _LoosePage(msgspec.Struct, gc=False):
     items: list[msgspec.Raw] | None
     metadata: ListMeta = msgspec.field(default_factory=ListMeta)
     kind: str | None = None
@@ -55,21 +64,22 @@ class _LoosePage(msgspec.Struct, gc=False):
 
 class _Event(msgspec.Struct, gc=False):
     type: str
-    object: _Fields
-
-
-class _LooseEvent(msgspec.Struct, gc=False):
-    type: str | None = None
     object: msgspec.Raw = msgspec.Raw()
 
 
+class _Name(msgspec.Struct, gc=False):
+    name: str
+    namespace: str | None = None
+
+
+class _Named(msgspec.Struct, gc=False):
+    metadata: _Name
+
+
 _decode_page = msgspec.json.Decoder(_Page).decode
-_decode_loose_page = msgspec.json.Decoder(_LoosePage).decode
 _decode_event = msgspec.json.Decoder(_Event).decode
-_decode_loose_event = msgspec.json.Decoder(_LooseEvent).decode
-_decode_fields = msgspec.json.Decoder(_Fields).decode
+_decode_named = msgspec.json.Decoder(_Named).decode
 _decode_any = msgspec.json.Decoder().decode
-_encode = msgspec.json.encode
 
 _CHANGES = frozenset(("ADDED", "MODIFIED", "DELETED"))
 
@@ -98,182 +108,129 @@ class ObjectDecoder:
         # `_shape` is a fast decoder for objects that have only the field names seen so far. It is never modified, only
         # replaced, so other threads can read it without a lock.
         self._shape = COMMON
+        # In the core group, managedFields are the only field without a schema, so no other field can be deep. Measuring
+        # the depth of each pod would make decoding a list 15% slower.
+        self._may_be_deep = api_version != "v1" or managed_fields
+        self._warn_once = lru_cache(_REMEMBERED_WARNINGS)(_warn)
 
-    def object(self, body: bytes) -> Object:
-        """Decode the response to a request for one object. Raises MalformedResponseError if it is not an object."""
+    def object(self, body: bytes, *, is_deleted: bool = False) -> Object:
+        """Decode the response to a request for one object. Raises MalformedResponseError if it is not an object.
+
+        `is_deleted` says that the request has deleted the object.
+        """
         try:
-            return self._decode(body)
-        except (*BROKEN, ValueError, KeyError) as error:
+            return self._read(body, is_deleted=is_deleted)[0]
+        except _INVALID as error:
             raise MalformedResponseError(f"the response is not an object: {_why(error)}; it {_begins(body)}") from error
 
     def page(self, body: bytes) -> ObjectList:
         """Decode the response to a list request. Raises MalformedResponseError if it is not a list."""
         try:
             page = self._shape.page(body)
-            items = self._make([item for item in page.items or () if item.metadata.name])
+            items = self._make(page.items or ())
         except BROKEN:
-            return self._fallback_page(body)
-        unreadable: list[ObjectKey | None] = []
-        for _ in range(len(page.items or ()) - len(items)):
-            unreadable.append(self._unreadable(None, KeyError("name")))
-        return _object_list(page, items, unreadable)
+            return self._slow_page(body)
+        return _object_list(page, items, []) if all(map(self._is_ordinary, items)) else self._slow_page(body)
 
-    def _fallback_page(self, body: bytes) -> ObjectList:
-        """Decode a list whose objects are invalid, or have fields that the fast decoder has not seen yet."""
-        try:
-            page = _decode_page(body)
-        except BROKEN:
-            return self._loose_page(body)
-        items: list[Object] = []
-        unreadable: list[ObjectKey | None] = []
-        seen: set[str] = set()
-        for fields in page.items or ():
-            try:
-                names = [*fields]
-                obj = self._build(fields)
-            except (*BROKEN, KeyError) as error:
-                unreadable.append(self._unreadable(_readable_key(fields.get("metadata")), error))
-                continue
-            if obj.key.name:
-                seen.update(names)
-                items.append(obj)
-            else:
-                unreadable.append(self._unreadable(None, KeyError("name")))
-        self._shape = self._shape.with_fields(seen)
-        return _object_list(page, items, unreadable)
-
-    def _loose_page(self, body: bytes) -> ObjectList:
-        """Decode a list with items that are not JSON objects or are nested too deeply."""
-        try:
-            page = _split_page(body)
-        except (*BROKEN, ValueError, KeyError) as error:
-            raise MalformedResponseError(f"the response is not a list: {_why(error)}; it {_begins(body)}") from error
-        items: list[Object] = []
-        unreadable: list[ObjectKey | None] = []
-        for raw in page.items or ():
-            try:
-                obj = self._decode(raw)
-                if not obj.key.name:
-                    raise KeyError("name")
-            except (*BROKEN, ValueError, KeyError) as error:
-                unreadable.append(self._unreadable(_key_of_item(raw), error))
-            else:
-                items.append(obj)
-        return _object_list(page, items, unreadable)
-
-    def _unreadable(self, key: ObjectKey | None, error: Exception) -> ObjectKey | None:
-        where = f"{self.source.kind} {key}" if key else f"a {self.source.kind} with an unreadable key"
-        _log.warning("skipping an invalid list item: %s: %s", where, _why(error))
-        return key
-
-    def event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
+    def event(self, line: bytes) -> WatchEvent | Malformed:
         """Decode one line of a watch response.
 
         An invalid event is returned as a `Malformed`. An ERROR event is raised as an ApiError.
         """
-        try:
-            event = self._shape.event(line)
-        except BROKEN:
-            return self._fallback_event(line)
-        kind = event.type
-        if kind == "ERROR":
-            raise _event_error(line)
-        if not event.object.metadata.name and kind != "BOOKMARK":
-            return Malformed(None, "metadata.name is missing", kind)
-        return WatchEvent(kind, self._make([event.object])[0])
+        events = self.events([line])
+        return self._slow_event(line) if events is None else events[0]
 
     def events(self, lines: Sequence[bytes]) -> list[WatchEvent] | None:
         """Decode many lines of a watch response at once, with the fast decoder.
 
-        Return None if any line is not a valid ADDED, MODIFIED or DELETED event, or has a field that the fast decoder
-        has not seen yet. In that case, the caller must pass each line to `event`.
+        Return None unless each line is an ADDED, MODIFIED or DELETED event of an ordinary object, whose fields the fast
+        decoder has seen before. In that case, the caller must pass each line to `event`.
         """
         try:
             events = [*map(self._shape.event, lines)]
         except BROKEN:
             return None
-        types = [event.type for event in events]
-        items = [event.object for event in events if event.object.metadata.name]
-        if len(items) < len(events) or not _CHANGES.issuperset(types):
+        types, objects = [event.type for event in events], self._make([event.object for event in events])
+        if not _CHANGES.issuperset(types) or not all(map(self._is_ordinary, objects)):
             return None
-        return [*map(WatchEvent, types, self._make(items))]
+        return [*map(WatchEvent, types, objects)]
 
-    def _fallback_event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
-        """Decode an event whose object is invalid, or has fields that the fast decoder has not seen yet."""
+    def _is_ordinary(self, obj: Object) -> bool:
+        """Check what the fast decoder does not check. It has already rejected lone surrogates."""
+        data = obj.raw
+        return obj.key.name != "" and is_utf8(data) and not (self._may_be_deep and is_deeper_than(MAX_DEPTH, data))
+
+    def _slow_page(self, body: bytes) -> ObjectList:
         try:
-            event = _decode_event(line)
+            page = _decode_repaired(_decode_page, body)
+        except BROKEN as error:
+            raise MalformedResponseError(f"the response is not a list: {error}; it {_begins(body)}") from error
+        found = [self._item(bytes(item), "list item") for item in page.items or ()]
+        items = [item for item in found if isinstance(item, Object)]
+        return _object_list(page, items, [item.key for item in found if isinstance(item, Malformed)])
+
+    def _slow_event(self, line: bytes) -> WatchEvent | Malformed:
+        try:
+            event = _decode_repaired(_decode_event, line)
             if event.type == "ERROR":
-                raise _event_error(line)
-            names = [*event.object]
-            obj = self._build(event.object)
-        except RecursionError:
-            return self._deep_event(line)
-        except (*BROKEN, KeyError) as error:
-            return _malformed_event(line, error)
-        if not obj.key.name and event.type != "BOOKMARK":
-            return Malformed(None, "metadata.name is missing", event.type)
+                raise _event_error(_decode_repaired(_decode_any, bytes(event.object)))
+        except BROKEN as error:
+            return self._malformed(None, error, "unknown")
+        found = self._item(bytes(event.object), event.type)
+        return found if isinstance(found, Malformed) else WatchEvent(event.type, found)
+
+    def _item(self, data: bytes, event_type: str) -> Object | Malformed:
+        """Decode the object of a list item or an event, and log what is odd about the object."""
+        try:
+            obj, repair = self._read(data, is_deleted=event_type == "DELETED")
+            if not obj.key.name and event_type != "BOOKMARK":
+                raise KeyError("metadata.name")
+        except _INVALID as error:
+            return self._malformed(_readable_key(data), error, event_type)
+        if repair and event_type != "DELETED":
+            self._warn_once(self.source.kind, obj.key, repair)
+        return obj
+
+    def _malformed(self, key: ObjectKey | None, error: Exception, event_type: str) -> Malformed:
+        self._warn_once(self.source.kind, key, f"skipping this object, because it cannot be read: {_why(error)}")
+        return Malformed(key, _why(error), event_type)
+
+    def _read(self, data: bytes, *, is_deleted: bool) -> tuple[Object, str]:
+        """Decode one object. Return the object, and a description of the repair that it needed, or else ""."""
+        data = repair_text(data)
+        if not is_deeper_than(MAX_DEPTH, data):
+            obj = self._build(data, managed_fields=self._managed_fields)
+            return obj, "text that is not valid Unicode is read as U+FFFD" if REPLACEMENT in data else ""
+        too_deep = f"nested more than {MAX_DEPTH} levels deep"
+        obj = self._build(cut_below(_CUT_DEPTH, data), managed_fields=False)
+        if not is_deeper_than(MAX_DEPTH, obj.raw):
+            return obj, f"managedFields are left out, because they are {too_deep}"
+        if is_deleted or obj.deletion_timestamp:
+            return obj, ""
+        raise ValueError(f"a field is {too_deep}")
+
+    def _build(self, data: bytes, *, managed_fields: bool) -> Object:
+        fields = decode_fields(data)
+        names = [*fields]
+        obj = build(fields, self.source, managed_fields=managed_fields, drop_kind=self._partial)
         self._shape = self._shape.with_fields(names)
-        return WatchEvent(event.type, obj)
-
-    def _deep_event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
-        """Decode an event that is nested too deeply for msgspec's recursive parser."""
-        try:
-            event = _split_event(line)
-            obj = self._decode(event.object)
-            if event.type is None or event.type not in _CHANGES or not obj.key.name:
-                raise ValueError("expected an event whose object has a name")
-        except (*BROKEN, ValueError, KeyError) as error:
-            return _malformed_event(line, error)
-        return WatchEvent(event.type, obj)
-
-    def _decode(self, raw: bytes | msgspec.Raw) -> Object:
-        """Decode one object.
-
-        Any user who may write an object can give it managedFields that are nested too deeply for msgspec to parse. If
-        that made decoding fail, the user could hide the object from controllers. So unless this decoder must keep
-        managedFields, it cuts them out with a non-recursive parser and decodes the rest of the object.
-        """
-        try:
-            return self._build(_decode_fields(raw))
-        except RecursionError:
-            if self._managed_fields:
-                raise
-        fields = _split_fields(msgspec.Raw(bytes(raw)))
-        metadata = _split_fields(fields["metadata"])
-        metadata.pop("managedFields", None)
-        return self._build(_decode_fields(_encode(fields | {"metadata": metadata})))
-
-    def _build(self, fields: _Fields) -> Object:
-        return build(fields, self.source, managed_fields=self._managed_fields, drop_kind=self._partial)
+        return obj
 
 
-def _split_page(body: bytes) -> _LoosePage:
+def _decode_repaired(decode: Callable[[bytes], T], data: bytes) -> T:
+    """Call `decode`. If it fails, call it again with valid text and a limited depth."""
     try:
-        return _decode_loose_page(body)
-    except RecursionError:
-        parts = deep_json.fields(body)
-        meta = msgspec.json.decode(parts.get("metadata", b"{}"), type=ListMeta)
-        return _LoosePage([msgspec.Raw(item) for item in deep_json.elements(parts["items"])], meta)
+        return decode(data)
+    except BROKEN:
+        data = repair_text(data)
+        return decode(cut_below(_CUT_DEPTH, data) if is_deeper_than(_CUT_DEPTH, data) else data)
 
 
-def _split_event(line: bytes | bytearray | memoryview) -> _LooseEvent:
-    try:
-        return _decode_loose_event(line)
-    except RecursionError:
-        parts = deep_json.fields(bytes(line))
-        return _LooseEvent(msgspec.json.decode(parts["type"], type=str), msgspec.Raw(parts["object"]))
+def _warn(kind: str, key: ObjectKey | None, problem: str) -> None:
+    _log.warning("%s %s: %s", kind, key or "with an unreadable key", problem)
 
 
-def _split_fields(raw: msgspec.Raw) -> _Fields:
-    try:
-        return _decode_fields(raw)
-    except RecursionError:
-        return {name: msgspec.Raw(value) for name, value in deep_json.fields(bytes(raw)).items()}
-
-
-def _object_list(
-    page: PageOf | _Page | _LoosePage, items: list[Object], unreadable: list[ObjectKey | None]
-) -> ObjectList:
+def _object_list(page: PageOf | _Page, items: list[Object], unreadable: list[ObjectKey | None]) -> ObjectList:
     if not page.items and not page.kind:  # an API server always sends a kind; a proxy may return any JSON object
         raise MalformedResponseError("the response is not a list: it has neither a kind nor items")
     meta = page.metadata
@@ -281,45 +238,20 @@ def _object_list(
     return ObjectList(items, version, token, meta.remainingItemCount, unreadable)
 
 
-def _event_error(line: bytes | bytearray | memoryview) -> ApiError:
-    status: Any = _decode_any(_decode_loose_event(line).object)
+def _event_error(status: Any) -> ApiError:
     code = status.get("code")
     return ApiError.from_status(
         redact_status(status, redact), http_status=code if type(code) is int else 500, verb="watch"
     )
 
 
-def _malformed_event(line: bytes | bytearray | memoryview, error: Exception) -> Malformed:
+def _readable_key(data: bytes) -> ObjectKey | None:
+    """Return the key of an invalid object, or None if its name or its namespace is invalid too."""
     try:
-        event = _split_event(line)
-    except (*BROKEN, ValueError, KeyError):
-        return Malformed(None, _why(error), "unknown")
-    return Malformed(_key_of_item(event.object), _why(error), event.type or "unknown")
-
-
-def _key_of_item(raw: msgspec.Raw) -> ObjectKey | None:
-    try:
-        return _readable_key(_split_fields(raw).get("metadata"))
-    except (*BROKEN, ValueError):
+        metadata = _decode_repaired(_decode_named, data).metadata
+    except BROKEN:
         return None
-
-
-def _readable_key(metadata: msgspec.Raw | None) -> ObjectKey | None:
-    """Return the namespace and name in `metadata` as a key, or None if they cannot be read.
-
-    Only these two fields are decoded, so an invalid value in another field does not matter.
-    """
-    if metadata is None:
-        return None
-    try:
-        parts = _split_fields(metadata)
-        name = _decode_any(parts["name"])
-        namespace = _decode_any(parts["namespace"]) if "namespace" in parts else None
-    except (*BROKEN, ValueError, KeyError):
-        return None
-    if not isinstance(name, str) or not name or not isinstance(namespace, str | None):
-        return None
-    return ObjectKey(namespace or "", name)
+    return ObjectKey(metadata.namespace or "", metadata.name) if metadata.name else None
 
 
 def _why(error: Exception) -> str:

@@ -6,7 +6,6 @@ because handling events in a batch is much cheaper than handling them one by one
 
 from __future__ import annotations
 
-import logging
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -20,7 +19,6 @@ from informers.transport.response import Response
 from workqueue.clock import Deadline
 from workqueue.fork import after_fork
 
-_log = logging.getLogger(__name__)
 _SMALLEST_READ, _LARGEST_READ = 64 << 10, 512 << 10
 _LONGEST_LINE = 32 << 20  # about ten times the largest object that a server accepts
 
@@ -84,8 +82,9 @@ class HttpWatchStream(WatchStream):
     describes the latest skipped event. The attribute `unreadable_keys` collects the keys of the objects in skipped
     events, if those keys can be read.
 
-    An invalid DELETED event is never skipped, because the deleted object would stay in the cache forever. Such an event
-    raises MalformedResponseError. The caller must list the objects to find out which object is gone.
+    An invalid DELETED event is never skipped, because the deleted object would stay in the cache forever. Only a broken
+    server or proxy sends such an event, and it raises MalformedResponseError. The caller must list the objects to find
+    out which object is gone.
 
     When the stream has ended, `finish` is called once. Its argument says whether the connection may be reused.
     """
@@ -189,9 +188,6 @@ class HttpWatchStream(WatchStream):
             self.last_unreadable = f"{event.event_type} {event.key or 'of an object with an unreadable key'}"
             if event.key is not None:
                 self.unreadable_keys.add(event.key)
-            _log.warning(
-                "skipping an invalid %s event for %s: %s", event.event_type, event.key or self._resource, event.reason
-            )
             return None
         return event
 

@@ -9,7 +9,6 @@ import pytest
 from informers import MalformedObjectError, Object, field_index
 from informers.objects.interned import StringInterner
 from informers.rest.decoder import ObjectDecoder
-from informers.rest.deep_json import fields
 
 ODD_NAMES = ['a "quote"', "back\\slash", "new\nline", "\x00", "", "é", "\U0001f600", "field0"]
 
@@ -41,11 +40,6 @@ def test_a_mismatch_with_an_unnamed_type_is_a_malformed_object_error():
         Object.from_dict({"metadata": {"name": "a"}}).decode(list[int])
     with pytest.raises(MalformedObjectError, match=r"as int \| None"):
         Object.from_dict({"metadata": {"name": "a"}}).decode(int | None)
-
-
-def test_an_unterminated_string_is_rejected_in_one_pass():
-    with pytest.raises(ValueError, match="brackets"):
-        fields(b'{"a":[],"b":"' + rb"\"" * 1_000_000)  # a look from each quote to the end would take hours
 
 
 def test_namespaces_and_field_index_values_are_interned():
