@@ -9,6 +9,7 @@ from typing import Protocol
 
 from informers.cache.failure import Failure
 from informers.cache.handlers import HandlerStatistics
+from informers.key import ObjectKey
 from informers.list_watch import WatchStream
 
 
@@ -29,7 +30,8 @@ class ReflectorStatus:
     "" if there is no failure.
 
     `unreadable` counts the list items and events that could not be decoded. `last_unreadable` describes the most recent
-    decoding failure.
+    decoding failure. `unreadable_namespaces` has the namespaces of these objects, and "" for an object whose namespace
+    is unknown or that has none.
     """
 
     source: str
@@ -49,6 +51,7 @@ class ReflectorStatus:
     sink_errors: int
     unreadable: int
     last_unreadable: str
+    unreadable_namespaces: frozenset[str]
     watch_list: bool
 
 
@@ -63,7 +66,8 @@ class InformerStatus:
     the cached object.
 
     `unreadable` counts items and events that could not be decoded or whose transform failed, and `last_unreadable`
-    describes the most recent of these failures. `index_errors` counts the exceptions of each index function, and
+    describes the most recent of these failures. `unreadable_namespaces` says in which namespaces the cache may
+    therefore lack objects (see `ReflectorStatus`). `index_errors` counts the exceptions of each index function, and
     `last_index_error` describes the most recent exception. `unfinished` names the threads that were still running when
     `SharedInformer.stop` timed out.
     """
@@ -78,6 +82,7 @@ class InformerStatus:
     time_travel: int
     unreadable: int
     last_unreadable: str
+    unreadable_namespaces: frozenset[str]
     internal_errors: int
     index_errors: Mapping[str, int]
     last_index_error: str
@@ -110,6 +115,7 @@ class ReflectorCounters:
     def __init__(self, name: str, log: logging.Logger) -> None:
         self.counts = dict.fromkeys(("lists", "watches", "events", "failures", "sink_errors", "unreadable"), 0)
         self.last_unreadable = ""
+        self._unreadable_namespaces: frozenset[str] = frozenset()
         self.last_error = ""
         self.failing_since: float | None = None
         self._name = name
@@ -117,10 +123,11 @@ class ReflectorCounters:
         self._logged = ("", 0.0)
         self._has_warned = False  # whether the log says that the cache may be stale
 
-    def record_unreadable(self, key: object | None) -> None:
+    def record_unreadable(self, key: ObjectKey | None) -> None:
         """Record a list item that could not be decoded. `key` is the item's key, or None if the key is unreadable."""
         self.counts["unreadable"] += 1
         self.last_unreadable = f"{key or 'an item with an unreadable key'} in a list"
+        self._unreadable_namespaces |= {key.namespace if key else ""}
 
     def unreadable_with(self, stream: WatchStream | None) -> tuple[int, str]:
         """Return how many items and events could not be decoded, and a description of the last one.
@@ -131,9 +138,17 @@ class ReflectorCounters:
             return self.counts["unreadable"], self.last_unreadable
         return self.counts["unreadable"] + stream.unreadable, stream.last_unreadable or self.last_unreadable
 
+    def unreadable_namespaces_with(self, stream: WatchStream | None) -> frozenset[str]:
+        """Return the namespaces of the objects that could not be decoded, including those of the open watch."""
+        if stream is None or not stream.unreadable:
+            return self._unreadable_namespaces
+        keys = [*stream.unreadable_keys]  # copy the keys first, because the thread that reads the watch adds to them
+        return self._unreadable_namespaces | ({key.namespace for key in keys} or {""})
+
     def record_stream(self, stream: WatchStream) -> None:
         """Add a finished watch's count of undecodable events to the reflector's totals."""
         self.counts["unreadable"], self.last_unreadable = self.unreadable_with(stream)
+        self._unreadable_namespaces = self.unreadable_namespaces_with(stream)
 
     def record_sink_error(self, what: str, error: Exception) -> None:
         """Record and log an exception raised by the sink (the store or queue that the reflector fills)."""

@@ -94,6 +94,14 @@ def test_options_change_the_cost_of_reads_but_not_their_results(fake, options, g
     assert verbs == ["get"] * gets + ["list"] * lists
 
 
+def test_an_object_that_the_cache_lacks_costs_requests_only_in_its_own_namespace(fake):
+    def read(context):
+        return [[secret.name for secret in context.list(SECRET, namespace=namespace)] for namespace in "ab"]
+
+    result = reconcile_once(fake, read, transform=lambda obj: broken(obj) if obj.namespace == "b" else obj)
+    assert result == ([["ours"], ["other"]], ["list"])
+
+
 def test_async_reads_follow_the_same_rules(fake):
     async def read(context):
         found = [await context.get_async(SECRET, key) for key in ("a/ours", "b/other")]
