@@ -6,12 +6,15 @@ This module does no I/O.
 from __future__ import annotations
 
 import logging
+import re
+import uuid
 from collections.abc import Sequence
 
 import msgspec
 
 from informers import Json, MalformedObjectError
 from informers.redaction import redact, redact_record
+from informers.rest import MAX_DEPTH, cut_below, is_deeper_than
 from pysedna.controller.webhooks.conversion import Conversion, convert
 from pysedna.serving.json_size import check_decoded_size
 
@@ -31,12 +34,39 @@ class _Review(msgspec.Struct):
     request: _Request
 
 
+class _DeepValues:
+    """Carries the values that are nested too deeply past the conversion functions, which see strings in their place.
+
+    The API server converts all objects of a list in one review. If one user's deep object made the review fail, nobody
+    could list the kind.
+    """
+
+    def __init__(self) -> None:
+        self._marker = uuid.uuid4().hex.encode()  # no object can contain this text by chance or by design
+        self._values: list[bytes] = []
+
+    def remove_from(self, review: bytes) -> bytes:
+        depth = MAX_DEPTH + 3  # an object is inside the list of objects, the request and the review
+        return cut_below(depth, review, self._keep) if is_deeper_than(depth, review) else review
+
+    def restore_in(self, converted: bytes) -> bytes:
+        if not self._values:
+            return converted
+        return re.sub(rb'"%b (\d+)"' % self._marker, lambda match: self._values[int(match[1])], converted)
+
+    def _keep(self, value: bytes) -> bytes:
+        self._values.append(value)
+        return b'"%b %d"' % (self._marker, len(self._values) - 1)
+
+
 def review_conversion(conversions: Sequence[Conversion], max_decoded_bytes: int, body: bytes) -> tuple[str, bytes]:
     """Answer a ConversionReview. Return the value of the `result` metric label, and the response body.
 
     The objects keep their order. If any object cannot be converted, the whole review fails, as the protocol requires.
     Raises ValueError if `body` is not a ConversionReview.
     """
+    deep_values = _DeepValues()
+    body = deep_values.remove_from(body)
     try:
         check_decoded_size(body, max_decoded_bytes)
         request = msgspec.json.decode(body, type=_Review).request
@@ -59,7 +89,8 @@ def review_conversion(conversions: Sequence[Conversion], max_decoded_bytes: int,
             message = problem[:_MAX_MESSAGE].encode(errors="replace").decode()
             _log.error("%s", message, exc_info=not invalid)
             return "failed", _encode(request.uid, result={"status": "Failure", "message": message})
-    return "allowed", _encode(request.uid, result={"status": "Success"}, convertedObjects=converted)
+    answer = _encode(request.uid, result={"status": "Success"}, convertedObjects=converted)
+    return "allowed", deep_values.restore_in(answer)
 
 
 def _describe(obj: Json) -> str:

@@ -11,12 +11,11 @@ from typing import Any
 
 from informers import Json, Kind, MalformedObjectError, Object, to_json
 from informers.objects import apply_changes
-from pysedna.admission.review import Handler, Request, Response, allow, deny, patch
+from pysedna.admission.review import Handler, Request, Response, allow, deny, only_releases, patch
 from pysedna.controller.loop.runtime import Values
 from pysedna.controller.webhooks.request import AdmissionRequest, Denial
 from pysedna.controller.webhooks.webhook import Webhook
 
-_CHANGE_WITH_FINALIZERS = dict.fromkeys(("finalizers", "managedFields", "resourceVersion"))
 _PROBLEM_AND_PATH = re.compile(r"(.*) - at `\$\.(.+)`", re.DOTALL)  # the format of msgspec's validation errors
 
 
@@ -26,7 +25,7 @@ def handler(webhook: Webhook, lifespans: Values | None = None) -> Handler:
 
 
 def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
-    if review.operation == "CONNECT" or review.operation not in webhook.operations or _only_releases(review):
+    if review.operation == "CONNECT" or review.operation not in webhook.operations or only_releases(review):
         return allow()
     request = AdmissionRequest[Any](
         operation=review.operation,
@@ -64,27 +63,6 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
     # case, use the copy `before`.
     stored = before if obj is sent else sent
     return patch(apply_changes(stored, before, to_json(obj)), warnings=request.warnings)
-
-
-def _only_releases(review: Request) -> bool:
-    """Return whether the request is an update that does nothing but remove finalizers.
-
-    Such updates are always allowed. An object can be invalid because a validation rule became stricter after the object
-    was created. If the webhook denied the removal of its finalizers, the object could never be deleted. Likewise, a Job
-    with invalid pods could not complete, because the Job controller has to remove a finalizer from each finished pod.
-
-    An update that changes anything else is passed to the webhook function, even if the object is being deleted. A
-    finalizer can delay the deletion indefinitely, and the object may be in use all that time.
-    """
-    if review.operation != "UPDATE":
-        return False
-    new, old = review.object["metadata"], review.old_object["metadata"]
-    kept, before = set(new.get("finalizers") or ()), set(old.get("finalizers") or ())
-    return bool(
-        (kept <= before if old.get("deletionTimestamp") else kept < before)
-        and new | _CHANGE_WITH_FINALIZERS == old | _CHANGE_WITH_FINALIZERS
-        and review.object | {"metadata": None} == review.old_object | {"metadata": None}
-    )
 
 
 def _decode(data: Json, kind: Kind) -> Any:

@@ -17,6 +17,7 @@ from informers import ApiError, Json
 
 _MAX_FIELD = 128  # maximum size of the request's uid and of its operation, in bytes
 _MAX_TEXT = 16 << 10  # maximum characters in a message or warning, which may quote large parts of the request
+_CHANGE_WITH_FINALIZERS = dict.fromkeys(("finalizers", "managedFields", "resourceVersion"))
 
 
 class Kind(msgspec.Struct, frozen=True):
@@ -124,6 +125,27 @@ def patch(changed: Json, *, warnings: Sequence[str] = ()) -> Response:
     :param warnings: short messages, which the client receives as `Warning` headers
     """
     return Response(allowed=True, object=changed, warnings=warnings)
+
+
+def only_releases(review: Request) -> bool:
+    """Return whether the request is an update that does nothing but remove finalizers.
+
+    Such updates are always allowed. An object can be invalid because a validation rule became stricter after the object
+    was created. If the webhook denied the removal of its finalizers, the object could never be deleted. Likewise, a Job
+    with invalid pods could not complete, because the Job controller has to remove a finalizer from each finished pod.
+
+    An update that changes anything else is passed to the webhook function, even if the object is being deleted. A
+    finalizer can delay the deletion indefinitely, and the object may be in use all that time.
+    """
+    if review.operation != "UPDATE":
+        return False
+    new, old = review.object["metadata"], review.old_object["metadata"]
+    kept, before = set(new.get("finalizers") or ()), set(old.get("finalizers") or ())
+    return bool(
+        (kept <= before if old.get("deletionTimestamp") else kept < before)
+        and new | _CHANGE_WITH_FINALIZERS == old | _CHANGE_WITH_FINALIZERS
+        and review.object | {"metadata": None} == review.old_object | {"metadata": None}
+    )
 
 
 class _Header(msgspec.Struct):

@@ -12,12 +12,15 @@ from functools import partial
 from queue import SimpleQueue
 from types import TracebackType
 
+import msgspec
+
 from informers.redaction import redact_record
+from informers.rest import MAX_DEPTH, cut_below, is_deeper_than, repair_text
 from informers.support import needs_extra
 from pysedna.admission.certificate import Certificate
 from pysedna.admission.conversion import review_conversion
 from pysedna.admission.metrics import AdmissionMetrics, CollectorRegistry
-from pysedna.admission.review import Handler, Request, decode, decode_uid, deny, encode
+from pysedna.admission.review import Handler, Request, decode, decode_uid, deny, encode, only_releases
 from pysedna.controller.webhooks.conversion import CONVERSION_PATH, Conversion
 from pysedna.serving.addresses import parse_address
 from pysedna.serving.connections import Limits
@@ -32,6 +35,7 @@ with needs_extra("webhook", "a webhook"):
 # request body has to be above 6 MiB.
 _LIMITS = Limits(connections=128, buffered_bytes=16 << 20, body_bytes=7 << 20)
 _MAX_DECODED = 32 << 20  # bytes; a review whose objects would take more memory is denied without calling the handler
+_REVIEW_DEPTH = MAX_DEPTH + 2  # the object is inside the request, which is inside the review
 _THREADS = 32
 _SMALL_BODY, _SMALL_DECODED = 64 << 10, 512 << 10  # bytes; larger reviews are handled one at a time
 
@@ -44,6 +48,9 @@ class AdmissionServer:
 
     Each path has up to 32 threads of its own, so that a slow handler does not delay other handlers or conversions.
     Reviews larger than 64 KiB are handled one at a time, on one additional thread.
+
+    A handler sees U+FFFD in place of text that is not valid Unicode. An object that is nested more than 200 levels deep
+    is denied, unless the request only removes finalizers. The handler sees such a stored object in a shortened form.
 
     :param address: "host:port", or ":port" for all addresses; port 0 picks a free one
     :param certificate: the TLS certificate of the server
@@ -137,15 +144,31 @@ class AdmissionServer:
         return 200, "application/json", answer
 
     def _review(self, path: str, handler: Handler, body: bytes) -> tuple[str, bytes]:
+        """Answer an AdmissionReview. Raises ValueError only if `body` has no uid to answer to.
+
+        An object that cannot be judged gets a denial, not an HTTP error. If the webhook's failurePolicy is Ignore, the
+        API server admits the object after an HTTP error, so a user could bypass the webhook with an odd object.
+        """
+        body = repair_text(body)
+        if was_cut := is_deeper_than(_REVIEW_DEPTH, body):
+            body = cut_below(_REVIEW_DEPTH + 1, body)  # the object is still too deep, but can be decoded
         uid = decode_uid(body)
         try:
             check_decoded_size(body, _MAX_DECODED)
         except ValueError as error:
-            # Answer with a denial, not with an HTTP error. If the webhook's failurePolicy is Ignore, the API server
-            # admits the object after an HTTP error. A user could then bypass the webhook with a very large object.
-            denial = deny(f"the object is too large for the webhook: {error}", code=413)
-            return "denied", encode(body, uid, denial)
-        return _decide(path, handler, decode(body), body)
+            return "denied", encode(body, uid, deny(f"the object is too large for the webhook: {error}", code=413))
+        try:
+            request = decode(body)
+            # An object that is already stored with such a depth can still be deleted, repaired or released.
+            if (
+                was_cut
+                and is_deeper_than(MAX_DEPTH, msgspec.json.encode(request.object))
+                and not only_releases(request)
+            ):
+                raise ValueError(f"a field is nested more than {MAX_DEPTH} levels deep")
+        except ValueError as error:
+            return "denied", encode(body, uid, deny(f"the webhook cannot read the object: {error}", code=400))
+        return _decide(path, handler, request, body)
 
     async def _handle(self, request: web.BaseRequest, body: bytes) -> web.Response:
         if request.method != "POST":

@@ -46,6 +46,15 @@ def test_a_batch_is_converted_in_order_before_the_manager_runs(tmp_path: Path) -
     }
 
 
+def test_a_value_that_is_nested_too_deeply_fails_no_review_and_is_kept() -> None:
+    deep = b'{"a":' * 9000 + b'"]"' + b"}" * 9000
+    odd = timer("v1", seconds=3) | {"metadata": {"name": "odd", "managedFields": [{"fieldsV1": "@"}]}}
+    result, answer = review_conversion(CONVERSIONS, 1 << 20, body(odd, timer("v1", seconds=4)).replace(b'"@"', deep))
+    converted = json.loads(answer.replace(deep, b'"@"'))["response"]["convertedObjects"]
+    assert (result, converted[0]["metadata"]) == ("allowed", odd["metadata"])
+    assert [obj["spec"]["seconds"] for obj in converted] == [3, 4]
+
+
 def failing(function: Callable[[object], object]) -> list[Conversion]:
     return [replace(TO_V2, from_hub=function)]
 

@@ -165,6 +165,49 @@ def test_an_object_that_expands_too_much_is_denied_whatever_the_failure_policy(c
     assert (response["allowed"], response["status"]["code"]) == (False, 413)
 
 
+DEEP = b"[" * 9000 + b"]" * 9000
+HELD = {"name": "web", "finalizers": ["a"]}
+
+
+def ask_with(certificate: Certificate, handler: Handler, value: bytes, **members: Any) -> Json:
+    """Like `ask`, but the bytes `value` take the place of each string "@"."""
+    server = AdmissionServer("127.0.0.1:0", certificate, {"/a": handler})
+    status, _, answer = server.respond("/a", body(**members).replace(b'"@"', value))
+    assert status == 200
+    response: Json = json.loads(answer)["response"]
+    return response
+
+
+@pytest.mark.parametrize("text", [b'"a\xff"', rb'"a\ud83d"'])
+def test_a_handler_judges_the_repaired_object(certificate: Certificate, text: bytes) -> None:
+    response = ask_with(certificate, lambda request: deny(request.object["spec"]), text, object={"spec": "@"})
+    assert response["status"]["message"] == "a\ufffd"
+
+
+@pytest.mark.parametrize("value", [DEEP, b"[" * 200 + b"]" * 200, b"1e999"], ids=len)
+def test_an_unreadable_object_is_denied_whatever_the_failure_policy(certificate: Certificate, value: bytes) -> None:
+    response = ask_with(certificate, lambda request: allow(), value, operation="CREATE", object={"spec": "@"})
+    assert not response["allowed"]
+    assert response["status"]["message"].startswith("the webhook cannot read the object: ")
+
+
+@pytest.mark.parametrize(
+    ("operation", "new", "is_allowed"),
+    [
+        pytest.param("DELETE", None, True, id="delete"),
+        pytest.param("UPDATE", {"metadata": {"name": "web"}, "spec": "@"}, True, id="remove the finalizer"),
+        pytest.param("UPDATE", {"metadata": HELD, "spec": []}, True, id="repair"),
+        pytest.param("UPDATE", {"metadata": HELD, "spec": "@", "more": 1}, False, id="edit"),
+        pytest.param("UPDATE", {"metadata": {"name": "web"}, "spec": "@", "more": 1}, False, id="remove and edit"),
+    ],
+)
+def test_a_stored_object_that_is_too_deep_can_be_removed_or_repaired_but_not_edited(
+    certificate: Certificate, operation: str, new: Json | None, is_allowed: bool
+) -> None:
+    members = {"operation": operation, "object": new, "oldObject": {"metadata": HELD, "spec": "@"}}
+    assert ask_with(certificate, lambda request: allow(), DEEP, **members)["allowed"] is is_allowed
+
+
 def test_the_largest_config_map_is_reviewed_whatever_it_contains(certificate: Certificate) -> None:
     config_map = {"data": {"a": '{"[,' * (1 << 18), "b": "\N{ROCKET}"}}
     assert ask(certificate, lambda request: allow(), object=config_map, oldObject=config_map)["allowed"]
