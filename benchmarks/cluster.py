@@ -114,7 +114,7 @@ class Cluster:
             self._etcd("kv/deleterange", {"key": start + b"-", "range_end": start + b"."})
 
     @contextmanager
-    def watching(self, kind: Kind, namespace: str, on_event: Callable[[Event], None]) -> Iterator[None]:
+    def watching(self, kind: Kind, namespace: str | None, on_event: Callable[[Event], None]) -> Iterator[None]:
         """Call a function with each event of a kind."""
         with SharedInformerFactory(self.client, namespace=namespace) as factory:
             factory.informer(*kind).add_event_handler(on_event=on_event)

@@ -179,9 +179,10 @@ def builds(programs: Programs, rows: Iterable[str]) -> dict[str, str]:
 
 
 def command(programs: Programs, row: str, namespace: str) -> list[str | Path]:
-    """Return the command that runs the operator of a row."""
-    pysedna = ("-m", "pysedna", "run", "--no-leader-elect", "--log-level=warning", "--namespace", namespace)
-    kopf = ("-m", "kopf", "run", "--standalone", "--quiet", "--namespace", namespace)
+    """Return the command that runs the operator of a row. The namespace "" stands for all namespaces."""
+    scope = ("--namespace", namespace) if namespace else ()
+    pysedna = ("-m", "pysedna", "run", "--no-leader-elect", "--log-level=warning", *scope)
+    kopf = ("-m", "kopf", "run", "--standalone", "--quiet", *scope)
     program, arguments = {
         GO: (programs.go, ["operator", namespace]),
         GO_WAVES: (programs.go, ["waves", namespace]),

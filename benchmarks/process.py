@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 import re
+import signal
 import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 
 TIMEOUT = 300.0
@@ -67,6 +69,15 @@ class Process:
     def proceed(self) -> None:
         """Send the line that it waits for."""
         print(file=self._process.stdin, flush=True)
+
+    @contextmanager
+    def paused(self) -> Iterator[None]:
+        """Stop the process for the duration of a `with` block."""
+        self._process.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self._process.send_signal(signal.SIGCONT)
 
     def is_running(self) -> bool:
         """Return whether the process has not exited."""
