@@ -103,7 +103,7 @@ def test_a_certificate_for_another_host_is_noticed_before_an_api_server_refuses_
 @pytest.mark.parametrize(
     ("headers", "path", "status"),
     [
-        ({"Content-Length": str(9 << 20)}, PATH, 413),
+        ({"Content-Length": str(21 << 20)}, PATH, 413),
         ({"Content-Length": "-1"}, PATH, 400),
         ({"Content-Length": "9", "Content-Encoding": "gzip"}, PATH, 415),
         ({"Content-Length": "0"}, PATH, 400),
