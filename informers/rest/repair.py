@@ -10,6 +10,7 @@ behind them needs no precautions.
 
 from __future__ import annotations
 
+import codecs
 import re
 from collections.abc import Callable
 from itertools import accumulate
@@ -27,6 +28,7 @@ _SURROGATE = re.compile(rb"\\u[dD][89a-fA-F]")
 # Only the group is invalid. The pattern also consumes escaped backslashes and whole pairs, so as not to misread them.
 _ESCAPES = re.compile(rb"(?i)\\\\|\\ud[89ab][0-9a-f]{2}\\ud[c-f][0-9a-f]{2}|(\\ud[89a-f][0-9a-f]{2})")
 _INVALID_BYTE = re.compile("[\udc80-\udcff]")  # as the error handler "surrogateescape" represents such a byte
+_CHUNK = 64 << 10  # bytes; as one string, a large response could take four times its size
 
 # Everything up to the next bracket that is not inside a string.
 _NEXT_BRACKET = re.compile(rb'(?:[^"\[\]{}]++|"(?:[^"\\]++|\\.)*+")*+(?:([\[{])|[\]}])', re.DOTALL)
@@ -49,8 +51,10 @@ def repair_text(data: bytes) -> bytes:
     """Replace each lone surrogate and each invalid byte in JSON with U+FFFD, as Go's ``encoding/json`` does."""
     if _SURROGATE.search(data):
         data = _ESCAPES.sub(lambda match: REPLACEMENT if match[1] else match[0], data)
-    if not is_utf8(data):
-        data = REPLACEMENT.decode().join(_INVALID_BYTE.split(data.decode(errors="surrogateescape"))).encode()
+    if not data.isascii():
+        chunks = (data[start : start + _CHUNK] for start in range(0, len(data), _CHUNK))
+        texts = codecs.iterdecode(chunks, "utf-8", errors="surrogateescape")
+        data = b"".join(REPLACEMENT.decode().join(_INVALID_BYTE.split(text)).encode() for text in texts)
     return data
 
 

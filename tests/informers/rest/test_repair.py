@@ -58,6 +58,11 @@ def test_valid_text_is_not_changed(text, ascii_only):
     assert repair_text(data) == data
 
 
+def test_a_long_text_is_repaired_without_harm_to_its_other_characters():
+    text = "€".encode() * 100_000
+    assert json.loads(repair_text(b'"%b\xff"' % text)) == "€" * 100_000 + "\ufffd"
+
+
 @given(values, st.integers(0, 4), st.sampled_from([None, 1]))
 def test_the_depth_is_measured_and_cut_as_by_a_recursive_parser(value, depth, indent):
     data = json.dumps(value, indent=indent).encode()
