@@ -25,7 +25,9 @@ def handler(webhook: Webhook, lifespans: Values | None = None) -> Handler:
 
 
 def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
-    if review.operation == "CONNECT" or review.operation not in webhook.operations or only_releases(review):
+    if review.operation == "CONNECT" or review.operation not in webhook.operations:
+        return allow()
+    if review.operation == "UPDATE" and only_releases(review.object, review.old_object):
         return allow()
     request = AdmissionRequest[Any](
         operation=review.operation,

@@ -127,8 +127,8 @@ def patch(changed: Json, *, warnings: Sequence[str] = ()) -> Response:
     return Response(allowed=True, object=changed, warnings=warnings)
 
 
-def only_releases(review: Request) -> bool:
-    """Return whether the request is an update that does nothing but remove finalizers.
+def only_releases(new: Json, old: Json) -> bool:
+    """Return whether an update from the object `old` to the object `new` does nothing but remove finalizers.
 
     Such updates are always allowed. An object can be invalid because a validation rule became stricter after the object
     was created. If the webhook denied the removal of its finalizers, the object could never be deleted. Likewise, a Job
@@ -137,14 +137,12 @@ def only_releases(review: Request) -> bool:
     An update that changes anything else is passed to the webhook function, even if the object is being deleted. A
     finalizer can delay the deletion indefinitely, and the object may be in use all that time.
     """
-    if review.operation != "UPDATE":
-        return False
-    new, old = review.object["metadata"], review.old_object["metadata"]
-    kept, before = set(new.get("finalizers") or ()), set(old.get("finalizers") or ())
+    after, before = new["metadata"], old["metadata"]
+    kept, held = set(after.get("finalizers") or ()), set(before.get("finalizers") or ())
     return bool(
-        (kept <= before if old.get("deletionTimestamp") else kept < before)
-        and new | _CHANGE_WITH_FINALIZERS == old | _CHANGE_WITH_FINALIZERS
-        and review.object | {"metadata": None} == review.old_object | {"metadata": None}
+        (kept <= held if before.get("deletionTimestamp") else kept < held)
+        and after | _CHANGE_WITH_FINALIZERS == before | _CHANGE_WITH_FINALIZERS
+        and new | {"metadata": None} == old | {"metadata": None}
     )
 
 
@@ -153,6 +151,13 @@ class _Header(msgspec.Struct):
 
     uid: msgspec.Raw
     operation: msgspec.Raw = msgspec.Raw()
+
+
+class _Outlines(msgspec.Struct, rename="camel"):
+    """The objects of a request, with undecoded fields."""
+
+    object: dict[str, msgspec.Raw] | None = None
+    old_object: dict[str, msgspec.Raw] | None = None
 
 
 _R = TypeVar("_R")
@@ -173,6 +178,21 @@ def decode_uid(body: bytes) -> str:
     if max(len(header.uid), len(header.operation)) > _MAX_FIELD:
         raise ValueError(f"expected an AdmissionReview: uid and operation can have at most {_MAX_FIELD} bytes")
     return _decode(bytes(header.uid), str)
+
+
+def review_only_releases(body: bytes) -> bool:
+    """Apply `only_releases` to an AdmissionReview whose objects are too large or too odd to be decoded."""
+
+    def with_finalizers(fields: dict[str, msgspec.Raw]) -> Json:
+        metadata = _decode(bytes(fields["metadata"]), dict[str, msgspec.Raw])
+        finalizers = _decode(bytes(metadata.get("finalizers", b"[]")), list[str])
+        return {**fields, "metadata": {**metadata, "finalizers": finalizers}}
+
+    try:
+        request = _decode(body, _Review[_Outlines]).request
+        return only_releases(with_finalizers(request.object or {}), with_finalizers(request.old_object or {}))
+    except (KeyError, ValueError):  # an object is absent, as in a CREATE, or is invalid
+        return False
 
 
 def _decode(body: bytes, schema: type[_R]) -> _R:

@@ -20,7 +20,17 @@ from informers.support import needs_extra
 from pysedna.admission.certificate import Certificate
 from pysedna.admission.conversion import review_conversion
 from pysedna.admission.metrics import AdmissionMetrics, CollectorRegistry
-from pysedna.admission.review import Handler, Request, decode, decode_uid, deny, encode, only_releases
+from pysedna.admission.review import (
+    Handler,
+    Request,
+    Response,
+    allow,
+    decode,
+    decode_uid,
+    deny,
+    encode,
+    review_only_releases,
+)
 from pysedna.controller.webhooks.conversion import CONVERSION_PATH, Conversion
 from pysedna.serving.addresses import parse_address
 from pysedna.serving.connections import Limits
@@ -31,9 +41,10 @@ with needs_extra("webhook", "a webhook"):
 
     from pysedna.serving.http import HttpServer, activate, text_error
 
-# A review contains the old and the new object, and the API server accepts requests of up to 3 MiB. So the limit for a
-# request body has to be above 6 MiB.
-_LIMITS = Limits(connections=128, buffered_bytes=16 << 20, body_bytes=7 << 20)
+# A review contains the old and the new object, and etcd stores objects of up to 1.5 MiB. In JSON, the API server writes
+# six bytes for a character such as "<". So the limit for a request body has to be above 18 MiB. A larger review gets an
+# HTTP error, after which the failurePolicy Ignore admits the object.
+_LIMITS = Limits(connections=128, buffered_bytes=24 << 20, body_bytes=20 << 20)
 _MAX_DECODED = 32 << 20  # bytes; a review whose objects would take more memory is denied without calling the handler
 _REVIEW_DEPTH = MAX_DEPTH + 2  # the object is inside the request, which is inside the review
 _THREADS = 32
@@ -50,7 +61,7 @@ class AdmissionServer:
     Reviews larger than 64 KiB are handled one at a time, on one additional thread.
 
     A handler sees U+FFFD in place of text that is not valid Unicode. An object that is nested more than 200 levels deep
-    is denied, unless the request only removes finalizers. The handler sees such a stored object in a shortened form.
+    or is too large to decode is denied without a call of the handler, unless the request only removes finalizers.
 
     :param address: "host:port", or ":port" for all addresses; port 0 picks a free one
     :param certificate: the TLS certificate of the server
@@ -153,22 +164,12 @@ class AdmissionServer:
         if was_cut := is_deeper_than(_REVIEW_DEPTH, body):
             body = cut_below(_REVIEW_DEPTH + 1, body)  # the object is still too deep, but can be decoded
         uid = decode_uid(body)
-        try:
-            check_decoded_size(body, _MAX_DECODED)
-        except ValueError as error:
-            return "denied", encode(body, uid, deny(f"the object is too large for the webhook: {error}", code=413))
-        try:
-            request = decode(body)
-            # An object that is already stored with such a depth can still be deleted, repaired or released.
-            if (
-                was_cut
-                and is_deeper_than(MAX_DEPTH, msgspec.json.encode(request.object))
-                and not only_releases(request)
-            ):
-                raise ValueError(f"a field is nested more than {MAX_DEPTH} levels deep")
-        except ValueError as error:
-            return "denied", encode(body, uid, deny(f"the webhook cannot read the object: {error}", code=400))
-        return _decide(path, handler, request, body)
+        found = _read(body, was_cut=was_cut)
+        if isinstance(found, Request):
+            return _decide(path, handler, found, body)
+        if review_only_releases(body):  # otherwise an odd object that is already stored could never be deleted
+            return "allowed", encode(body, uid, allow())
+        return "denied", encode(body, uid, found)
 
     async def _handle(self, request: web.BaseRequest, body: bytes) -> web.Response:
         if request.method != "POST":
@@ -204,6 +205,22 @@ def _work(reviews: SimpleQueue[Callable[[], None] | None]) -> None:
     while review := reviews.get():
         review()
         del review  # free the request body while waiting for the next review
+
+
+def _read(body: bytes, *, was_cut: bool) -> Request | Response:
+    """Return the request of an AdmissionReview, or a denial if a handler cannot judge the new object."""
+    try:
+        check_decoded_size(body, _MAX_DECODED)
+    except ValueError as error:
+        return deny(f"the object is too large for the webhook: {error}", code=413)
+    try:
+        request = decode(body)
+    except ValueError as error:
+        return deny(f"the webhook cannot read the object: {error}", code=400)
+    # The old object may be too deep, so that a stored object can be deleted or repaired.
+    if was_cut and is_deeper_than(MAX_DEPTH, msgspec.json.encode(request.object)):
+        return deny(f"the webhook cannot read the object: it is nested more than {MAX_DEPTH} levels deep", code=400)
+    return request
 
 
 def _decide(path: str, handler: Handler, request: Request, body: bytes) -> tuple[str, bytes]:

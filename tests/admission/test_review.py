@@ -208,6 +208,15 @@ def test_a_stored_object_that_is_too_deep_can_be_removed_or_repaired_but_not_edi
     assert ask_with(certificate, lambda request: allow(), DEEP, **members)["allowed"] is is_allowed
 
 
+def test_an_object_that_is_too_large_to_decode_can_lose_its_finalizer(certificate: Certificate) -> None:
+    old, large = {"metadata": HELD, "spec": "@"}, b"[%b[]]" % (b"[]," * 200_000)
+    answers = [
+        ask_with(certificate, lambda request: deny("no"), large, object=old | {"metadata": new}, oldObject=old)
+        for new in ({"name": "web"}, {"name": "web", "labels": {}})
+    ]
+    assert [answer.get("status", {}).get("code") for answer in answers] == [None, 413]
+
+
 def test_the_largest_config_map_is_reviewed_whatever_it_contains(certificate: Certificate) -> None:
     config_map = {"data": {"a": '{"[,' * (1 << 18), "b": "\N{ROCKET}"}}
     assert ask(certificate, lambda request: allow(), object=config_map, oldObject=config_map)["allowed"]

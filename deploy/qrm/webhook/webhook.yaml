@@ -61,7 +61,7 @@ spec:
               cpu: 10m
               memory: 64Mi
             limits:
-              memory: 128Mi
+              memory: 256Mi # the largest review can take about 100 MiB
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532
