@@ -108,9 +108,9 @@ class ObjectDecoder:
         # `_shape` is a fast decoder for objects that have only the field names seen so far. It is never modified, only
         # replaced, so other threads can read it without a lock.
         self._shape = COMMON
-        # In the core group, managedFields are the only field without a schema, so no other field can be deep. Measuring
-        # the depth of each pod would make decoding a list 15% slower.
-        self._may_be_deep = api_version != "v1" or managed_fields
+        # In a pod, managedFields are the only field without a schema, so no other field can be deep. Measuring the
+        # depth of each pod would make decoding a list 15% slower.
+        self._may_be_deep = managed_fields or (api_version, kind) != ("v1", "Pod")
         self._warn_once = lru_cache(_REMEMBERED_WARNINGS)(_warn)
 
     def object(self, body: bytes, *, is_deleted: bool = False) -> Object:

@@ -142,6 +142,11 @@ def test_an_object_is_never_returned_in_a_shortened_form_that_an_update_could_st
         decoder.object(widget(ODD, 1, "status", MAX_DEPTH))
 
 
+def test_a_deep_template_of_a_core_kind_is_unreadable_too():
+    found = ObjectDecoder("v1", "ReplicationController").page(page(widget(ODD, 1, "spec", MAX_DEPTH)))
+    assert (found.items, found.unreadable) == ([], [ODD])
+
+
 def test_a_deep_object_that_is_being_deleted_shows_its_finalizers():
     odd = widget(ODD, 1, "spec", 9_990, finalizers=["a"], deletionTimestamp="2026-01-01T00:00:00Z")
     assert ObjectDecoder("example.com/v1", "Widget").event(event("MODIFIED", odd)).object.finalizers == ("a",)
