@@ -102,6 +102,12 @@ def test_an_object_that_the_cache_lacks_costs_requests_only_in_its_own_namespace
     assert result == ([["ours"], ["other"]], ["list"])
 
 
+def test_an_unreadable_object_does_not_send_lists_to_the_server(fake, monkeypatch):
+    monkeypatch.setattr("informers.rest.decoder.is_deeper_than", lambda depth, data: b'"other"' in data)
+    result = reconcile_once(fake, lambda context: [secret.name for secret in context.list(SECRET)])
+    assert result == (["ours"], [])
+
+
 def test_async_reads_follow_the_same_rules(fake):
     async def read(context):
         found = [await context.get_async(SECRET, key) for key in ("a/ours", "b/other")]
