@@ -285,7 +285,9 @@ def _state(status: Mapping[str, Any], conditions: Sequence[Condition], created: 
 
 
 def _round(obj: Object, conditions: Sequence[Mapping[str, Any]]) -> Round:
-    base = stages.data_of(stages.newest(conditions, stages.TRAIN, stages.WAITING))
+    data = stages.data_of(stages.newest(conditions, stages.TRAIN, stages.WAITING))
+    # No schema checks this JSON, and a value of another type would break the page for all jobs.
+    base = {name: value for name, value in data.items() if type(value) is int and 0 <= value < 2**63}
     failed = next((condition for condition in reversed(conditions) if condition.get("type") == stages.FAILED), None)
     model = ((obj.get("spec") or {}).get("deploySpec") or {}).get("model") or {}
     return Round(

@@ -52,7 +52,7 @@ def learns(
     timer: str = "",
     share: float = 0.8,
     reason: str = "",
-    failures: int = 0,
+    failures: object = 0,
     **status: Any,
 ) -> Object:
     """An incremental job whose earlier rounds have used 100 samples."""
@@ -286,3 +286,8 @@ def test_the_managers_status_distinguishes_a_hanging_job_from_a_healthy_one(
 def test_a_custom_kind_may_use_the_names_of_sednas_fields_for_other_types(spec: dict[str, Any]) -> None:
     custom = Object.from_dict({**job(kind="BatchInferenceJob").to_dict(), "spec": spec})
     assert job_of(custom, [], {}, NOW).datasets == ()
+
+
+@pytest.mark.parametrize("failures", ["\ud83d", [2], 1e999])
+def test_condition_data_of_a_wrong_type_breaks_no_diagnosis(failures: object) -> None:
+    assert not findings(learns(failures=failures), data(100))
