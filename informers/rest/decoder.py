@@ -23,7 +23,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import Any, TypeVar
 
 import msgspec
@@ -111,7 +111,6 @@ class ObjectDecoder:
         # In a pod, managedFields are the only field without a schema, so no other field can be deep. Measuring the
         # depth of each pod would make decoding a list 15% slower.
         self._may_be_deep = managed_fields or (api_version, kind) != ("v1", "Pod")
-        self._warn_once = lru_cache(_REMEMBERED_WARNINGS)(_warn)
 
     def object(self, body: bytes, *, is_deleted: bool = False) -> Object:
         """Decode the response to a request for one object. Raises MalformedResponseError if it is not an object.
@@ -187,9 +186,14 @@ class ObjectDecoder:
                 raise KeyError("metadata.name")
         except _INVALID as error:
             return self._malformed(_readable_key(data), error, event_type)
+        self._shape = self._shape.with_fields(decode_fields(obj.raw))
         if repair and event_type != "DELETED":
             self._warn_once(self.source.kind, obj.key, repair)
         return obj
+
+    @cached_property
+    def _warn_once(self) -> Callable[[str, ObjectKey | None, str], None]:
+        return lru_cache(_REMEMBERED_WARNINGS)(_warn)
 
     def _malformed(self, key: ObjectKey | None, error: Exception, event_type: str) -> Malformed:
         self._warn_once(self.source.kind, key, f"skipping this object, because it cannot be read: {_why(error)}")
@@ -210,11 +214,7 @@ class ObjectDecoder:
         raise ValueError(f"a field is {too_deep}")
 
     def _build(self, data: bytes, *, managed_fields: bool) -> Object:
-        fields = decode_fields(data)
-        names = [*fields]
-        obj = build(fields, self.source, managed_fields=managed_fields, drop_kind=self._partial)
-        self._shape = self._shape.with_fields(names)
-        return obj
+        return build(decode_fields(data), self.source, managed_fields=managed_fields, drop_kind=self._partial)
 
 
 def _decode_repaired(decode: Callable[[bytes], T], data: bytes) -> T:
