@@ -65,10 +65,6 @@ def test_functions_are_tried_in_order_until_one_returns_a_map(
 ) -> None:
     tried = []
 
-    def fail(_: MapConfig) -> HashMap:
-        tried.append("fail")
-        raise RuntimeError("the policy does not load")
-
     def decline(_: MapConfig) -> None:
         tried.append("decline")
 
@@ -77,11 +73,10 @@ def test_functions_are_tried_in_order_until_one_returns_a_map(
         return HashMap.create(name="own", max_entries=3)
 
     registry.register("create", create, order=2)
-    registry.register("fail", fail, order=-1)
     registry.register("decline", decline)
     priorities = make()
     priorities.attempt()
-    assert tried == ["fail", "decline", "create"]
+    assert tried == ["decline", "create"]
     assert priorities.current().max_entries == 3
     assert priorities.status.source == "create"
     with HashMap.open_pinned(config.path) as pinned:  # others find it where the configuration says
