@@ -298,3 +298,15 @@ def test_any_json_goes_through_unchanged(members):
     assert {name: obj[name] for name in obj} == data
     assert Object.from_bytes(obj.raw).to_dict() == data
     assert Object.from_dict(dict(obj)).to_dict() == data
+
+
+@pytest.mark.parametrize("has_kind", [True, False])
+def test_no_result_depends_on_whether_the_fields_are_cached(has_kind):
+    manifest = {"metadata": {"name": "a", "labels": {"app": "web"}}, "data": {"a": "b"}}
+    manifest |= {"apiVersion": "v1", "kind": "ConfigMap"} if has_kind else {}
+
+    def results(cache_bytes):
+        obj = Object.from_dict(manifest, source=ObjectSource("v1", "ConfigMap", FieldCache(cache_bytes)))
+        return obj.to_json(), obj.to_dict(), dict(obj), [*obj], len(obj), "kind" in obj, obj.labels, obj.decode(dict)
+
+    assert results(0) == results(1 << 20)
