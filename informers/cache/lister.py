@@ -95,7 +95,9 @@ class Lister(Generic[ModelT]):
         namespace = self._begin_read(namespace)
         objects = self._indexer.list() if namespace is None else self._indexer.by_index(NAMESPACE_INDEX, namespace)
         selector = LabelSelector.of(label_selector)
-        return self._decode(objects if selector.empty else [obj for obj in objects if selector.matches(obj.labels)])
+        for requirement in selector.requirements:
+            objects = requirement.select(objects)
+        return self._decode([] if selector.impossible else objects)
 
     def keys(self) -> Keys:
         """Return the keys of all cached objects."""

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from informers import FieldSelector, LabelSelector, Object, SelectorError
+from informers import FieldSelector, Indexer, LabelSelector, Lister, Object, SelectorError
 
 LABELS = {"app": "web", "tier": "front", "n": "5", "empty": "", "example.com/x": "y"}
 
@@ -195,3 +195,32 @@ def test_a_field_selector_exposes_its_fields():
     assert selector.fields == {"metadata.name", "spec.nodeName"}
     assert selector.exact("metadata.name") == "x"
     assert selector.exact("spec.nodeName") is None
+
+
+_KEYS = st.sampled_from(["a", "b", "a.b", "axb", "x/a"])
+_VALUES = st.sampled_from(["", "1", "12", "1.2", "1x2"])
+
+
+@given(
+    st.lists(st.dictionaries(_KEYS | st.just('","a'), _VALUES | st.sampled_from([None, '","a":"1', ","])), max_size=5),
+    st.lists(
+        st.builds("{}{}{}".format, _KEYS, st.sampled_from(["=", "!="]), _VALUES)
+        | st.builds("{} {} ({},{})".format, _KEYS, st.sampled_from(["in", "notin"]), _VALUES, _VALUES)
+        | st.builds(str.format, st.sampled_from(["{}", "!{}", "{}>1", "{}<2"]), _KEYS),
+        max_size=2,
+    ),
+)
+def test_a_lister_selects_exactly_the_objects_that_match(all_labels, requirements):
+    indexer, selector = Indexer(), LabelSelector.parse(",".join(requirements))
+    for number, labels in enumerate(all_labels):
+        indexer.add(Object.from_dict({"metadata": {"name": str(number), "labels": labels}}))
+    expected = [obj for obj in indexer.list() if selector.matches(obj.labels)]
+    assert Lister(indexer).list(label_selector=selector) == Lister(indexer).list(label_selector=selector) == expected
+
+
+def test_a_second_selector_decodes_no_object_again(monkeypatch):
+    indexer = Indexer()
+    indexer.add(Object.from_dict({"metadata": {"name": "a", "labels": {"app": "web", "tier": "db"}}}))
+    assert Lister(indexer).list(label_selector="app=web")
+    monkeypatch.delattr(Object, "_fields")
+    assert Lister(indexer).list(label_selector="tier in (db,cache),!canary")
