@@ -10,6 +10,7 @@ asyncio is imported inside the functions, so that synchronous programs do not pa
 from __future__ import annotations
 
 import contextvars
+import logging
 import threading
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
@@ -24,6 +25,8 @@ from leaderelection.leadership import ElectionEvent, Leadership
 from leaderelection.lock import Lock
 from leaderelection.metrics import ElectorMetricsProvider
 from workqueue.clock import Clock
+
+_log = logging.getLogger(__name__)
 
 
 @checked
@@ -42,7 +45,8 @@ async def lead(
 ) -> None:
     """Run ``await work(leadership)`` whenever this process is the leader, until `work` ends or this call is cancelled.
 
-    If the lease is lost, `work` is cancelled. When `work` has ended, the process competes again.
+    If the lease is lost, `work` is cancelled. As long as `work` keeps running, it is cancelled again every
+    `Config.margin` seconds, and an error is logged. When `work` has ended, the process competes again.
 
     If this call is cancelled, `work` is cancelled too. The lease is renewed during the cleanup of `work`, and is
     released afterwards. Only then does this call end, even if it is cancelled again.
@@ -67,7 +71,7 @@ async def lead(
     :raises WorkerStuck: `work` did not end in time. The lease is left to expire, and the process should exit
     :raises ElectionConfigError: if `config`, `identity` or `worker_timeout` is invalid
     """
-    worker = _TaskWorker(work)
+    worker = _TaskWorker(work, config)
     elector = LeaderElector(
         lock,
         identity,
@@ -85,16 +89,16 @@ async def lead(
         while not stop.is_set() and (worker.last_term is None or worker.last_term.lost):
             elector.run(stop)
 
-    await _run_on_thread(compete, f"elector {elector.name}", on_cancel=worker.cancel)
+    await run_on_thread(compete, f"elector {elector.name}", on_cancel=worker.cancel)
 
 
 class _TaskWorker:
     """A worker for `LeaderElector` that runs a coroutine on the event loop in which the worker was created."""
 
-    def __init__(self, work: Callable[[Leadership], Awaitable[object]]) -> None:
+    def __init__(self, work: Callable[[Leadership], Awaitable[object]], config: Config) -> None:
         import asyncio
 
-        self._work = work
+        self._work, self._config = work, config
         self._loop = asyncio.get_running_loop()
         self._context = contextvars.copy_context()
         self._must_stop = asyncio.Event()
@@ -130,6 +134,12 @@ class _TaskWorker:
         async def cancel_work() -> None:
             await must_stop.wait()
             tasks[0].cancel()
+            # A cleanup can hang, and a cancellation can be swallowed, for example by `asyncio.wait_for` in Python 3.11.
+            # After a loss, the next leader can start when the margin has passed.
+            while not tasks[0].done():
+                await asyncio.wait([tasks[0]], timeout=max(self._config.margin(), WAKE_INTERVAL))
+                if leadership.lost and tasks[0].cancel():
+                    _log.error("the leader's coroutine still runs after the lease was lost; cancelling it again")
 
         def start() -> None:
             tasks.extend(map(self._loop.create_task, (work(), cancel_work())))
@@ -152,7 +162,9 @@ class _TaskWorker:
                 raise RuntimeError("the event loop was closed while the leader's coroutine was running")
 
 
-async def _run_on_thread(function: Callable[[threading.Event], None], name: str, on_cancel: Callable[[], None]) -> None:
+async def run_on_thread(
+    function: Callable[[threading.Event], None], name: str, on_cancel: Callable[[], None] = lambda: None
+) -> None:
     """Call ``function(stop)`` on a new thread. If this call is cancelled, set `stop` and wait for the function."""
     import asyncio
     from concurrent.futures import Future

@@ -3,12 +3,13 @@
 import asyncio
 import contextvars
 import threading
+from contextlib import suppress
 from dataclasses import replace
 
 import pytest
 
 from leaderelection import Config, WorkerFailed, WorkerStuck, lead
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 
 CONFIG = Config(lease_duration=600, renew_deadline=300, retry_period=0.02)
 
@@ -180,3 +181,44 @@ def test_a_guard_inside_a_task_group_does_not_make_a_lost_lease_a_failure(lock):
 
     asyncio.run(lead(lock, "a", work, CONFIG))
     assert len(terms) == 2
+
+
+SHORT_MARGIN = Config(lease_duration=301, renew_deadline=300.9, retry_period=0.02)
+
+
+def test_after_a_loss_a_coroutine_that_swallows_cancellations_is_cancelled_again(lock, caplog):
+    async def main():
+        started, ended = asyncio.Event(), asyncio.Event()
+
+        async def work(leadership):
+            started.set()
+            for _ in range(3):
+                with suppress(asyncio.CancelledError):
+                    await asyncio.Future()
+            ended.set()
+
+        leading = asyncio.create_task(lead(lock, "a", work, SHORT_MARGIN))
+        await started.wait()
+        lock.write(replace(lock.record, holder="b"))
+        await asyncio.wait_for(ended.wait(), TIMEOUT)
+        leading.cancel()
+        await asyncio.wait([leading])
+
+    asyncio.run(main())
+    assert caplog.text.count("cancelling it again") == 2
+
+
+def test_a_cleanup_that_outlasts_the_margin_is_not_disturbed_while_the_lease_is_held(lock):
+    async def main():
+        job = Job()
+        leading = asyncio.create_task(lead(lock, "a", job.run, SHORT_MARGIN))
+        await job.terms.get()
+        leading.cancel()
+        await job.cleans_up.wait()
+        lock.calls.clear()
+        await asyncio.to_thread(eventually, lambda: lock.calls.count("update") >= 40)  # several margins
+        job.may_end.set()
+        await asyncio.wait([leading])
+        assert job.cleanups == 1
+
+    asyncio.run(main())
