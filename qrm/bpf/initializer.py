@@ -46,8 +46,10 @@ InitFunction = Callable[[MapConfig], HashMap | None]
 """A function that returns the map of priorities, or None if the function does not apply to this machine.
 
 The map must have `u64` keys and `s64` values. `MapInitializer` takes ownership of the map, and pins it at `config.path`
-if nothing is pinned there. The function may be slow, and may raise any exception. It is called again if the pinned file
-at `config.path` is removed.
+if nothing is pinned there. The function may be slow. It is called again if the pinned file at `config.path` is removed.
+
+If the function raises an exception, the exception is logged, and the function is called again after 5 seconds. No later
+source is tried meanwhile, because a map from that source would replace the intended map for good.
 """
 
 
@@ -258,28 +260,33 @@ class MapInitializer:
             self._wake.clear()
 
     def _initialize(self) -> None:
-        problems = []
+        problems, failure = [], None
         for name, function, attach in self._registry.sources():
             try:
                 found = function(self.config)
-                if found is not None:
-                    self._check_pin(found)
-            except Exception as error:  # noqa: BLE001 - user code may raise anything; try the next registered function
+            except Exception as error:  # noqa: BLE001 - user code may raise anything; the next attempt calls it again
                 problems.append(f"{name}: {error}")
-                continue
+                failure = None if isinstance(error, BpfError) else error
+                break
             if found is None:
                 problems.append(f"{name}: returned no map")
+                continue
+            try:
+                self._check_pin(found)
+            except Exception as error:  # noqa: BLE001 - the function may have returned anything
+                problems.append(f"{name}: {error}")
                 continue
             self._attach = attach or self._default_attach
             with self._lock:
                 self._map, self._source = found, name
                 if self._stopped:  # `close` was called in the meantime and may have missed this map, so close it here
                     self._drop()
-            _log.info("the BPF map at %s comes from the source %r", self.config.path, name)
+            skipped = f" ({'; '.join(problems)})" if problems else ""
+            _log.info("the BPF map at %s comes from the source %r%s", self.config.path, name, skipped)
             return
         problem = "; ".join(problems)
         if problem != self._problem:
-            _log.warning("there is no BPF map, trying again every %g s: %s", INTERVAL, problem)
+            _log.warning("there is no BPF map, trying again every %g s: %s", INTERVAL, problem, exc_info=failure)
         self._problem = problem
 
     def _check_pin(self, found: HashMap) -> None:

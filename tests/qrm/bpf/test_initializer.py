@@ -83,6 +83,25 @@ def test_functions_are_tried_in_order_until_one_returns_a_map(
         assert pinned.id == priorities.current().id
 
 
+def test_a_function_that_raises_is_tried_again_and_is_not_replaced_by_the_default(
+    make: Make, registry: InitRegistry, config: MapConfig, caplog: pytest.LogCaptureFixture
+) -> None:
+    errors = [OSError("the module is not loaded yet")]
+
+    def own(_: MapConfig) -> HashMap:
+        if errors:
+            raise errors.pop()
+        return HashMap.create(name="own", max_entries=3)
+
+    registry.register("own", own)
+    priorities = make()
+    priorities.attempt()
+    assert "own: the module is not loaded yet" in caplog.text
+    assert not os.path.exists(config.path)
+    priorities.attempt()
+    assert (priorities.status.source, priorities.current().max_entries) == ("own", 3)
+
+
 def test_as_long_as_no_function_returns_a_map_the_error_says_why(
     make: Make, registry: InitRegistry, config: MapConfig
 ) -> None:
