@@ -73,6 +73,11 @@ def test_initial_objects_get_server_set_fields():
     assert foo["status"] == {"ready": True}
 
 
+def test_initial_objects_are_dated_by_the_clock_of_the_client():
+    pod = FakeClient(POD, now=lambda: 2_000_000_000).resource("v1", "Pod").get("ns/p")
+    assert pod.creation_timestamp == "2033-05-18T03:33:20Z"
+
+
 def test_initial_objects_keep_their_own_metadata():
     metadata = {**POD["metadata"], "uid": "mine", "resourceVersion": "77", "deletionTimestamp": "2026-01-01T00:00:00Z"}
     client = FakeClient({**POD, "metadata": metadata})
