@@ -220,3 +220,16 @@ def test_an_invalid_cron_job_is_refused(create: Callable[..., Object], name: str
     create("CronJob", "b" * 52, spec=spec)
     with pytest.raises(ApiError, match=message):
         create("CronJob", name, spec=spec | changes)
+
+
+@pytest.mark.parametrize("kind", ["RoleBinding", "ClusterRoleBinding"])
+def test_a_binding_can_change_its_subjects_but_not_its_role(cluster: Any, namespace: str, kind: str) -> None:
+    bindings = cluster.client.resource("rbac.authorization.k8s.io/v1", kind)
+    metadata = {"name": namespace} | ({"namespace": namespace} if kind == "RoleBinding" else {})
+    manifest = {"metadata": metadata, "roleRef": {"kind": "ClusterRole", "name": "edit"}}
+    key = bindings.apply(manifest, field_manager="test").key
+    bindings.apply(manifest | {"subjects": [{"kind": "User", "name": "ann"}]}, field_manager="test")
+    with pytest.raises(ApiError, match=r"roleRef: Invalid value: .*(cannot change roleRef|immutable)") as caught:
+        bindings.patch(key, {"roleRef": {"name": "view"}})
+    assert caught.value.status == 422
+    bindings.delete(key)

@@ -290,6 +290,11 @@ def _lease(obj: Json, old: Json | None) -> Iterator[FieldError]:
         yield FieldError.invalid("spec.leaseTransitions", spec["leaseTransitions"], text)
 
 
+def _binding(obj: Json, old: Json | None) -> Iterator[FieldError]:
+    if old is not None and old.get("roleRef") != obj.get("roleRef"):
+        yield FieldError("roleRef", f"Invalid value: {quote(obj.get('roleRef'))}: cannot change roleRef")
+
+
 def _event(obj: Json, old: Json | None) -> Iterator[FieldError]:
     about, namespace = (obj.get("involvedObject") or {}).get("namespace", ""), obj["metadata"]["namespace"]
     if about != namespace and (about or namespace != "default"):
@@ -297,6 +302,7 @@ def _event(obj: Json, old: Json | None) -> Iterator[FieldError]:
 
 
 _CHECKS: dict[str, Callable[[Json, Json | None], Iterator[FieldError]]] = {
+    "clusterrolebindings.rbac.authorization.k8s.io": _binding,
     "configmaps": _data,
     "cronjobs.batch": _cron_job,
     "daemonsets.apps": _workload,
@@ -307,6 +313,7 @@ _CHECKS: dict[str, Callable[[Json, Json | None], Iterator[FieldError]]] = {
     "leases.coordination.k8s.io": _lease,
     "pods": _pod,
     "replicasets.apps": _workload,
+    "rolebindings.rbac.authorization.k8s.io": _binding,
     "secrets": _data,
     "services": _service,
     "statefulsets.apps": _stateful_set,
