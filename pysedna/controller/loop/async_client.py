@@ -5,9 +5,10 @@ from __future__ import annotations
 import inspect
 import traceback
 from collections.abc import Callable, Coroutine
+from concurrent.futures import Executor
 from contextlib import suppress
-from contextvars import ContextVar
-from functools import wraps
+from contextvars import ContextVar, copy_context
+from functools import partial, wraps
 from types import FrameType
 from typing import Any, Generic, ParamSpec, TypeVar, overload
 
@@ -23,6 +24,11 @@ awaiting_stack: ContextVar[list[tuple[FrameType, int]] | None] = ContextVar("awa
 """The stack of the coroutine that is waiting for this thread's request, as (frame, line number) pairs.
 
 The stack is recorded only after a test tool has set this variable to a list.
+"""
+request_threads: ContextVar[Executor | None] = ContextVar("request_threads", default=None)
+"""The manager's threads for the requests of the current coroutine, or None for the default pool of the event loop.
+
+The default pool of a program's own loop is small, so requests in that pool would delay even the lookup of host names.
 """
 
 
@@ -106,6 +112,7 @@ def on_thread(function: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
 
         if awaiting_stack.get() is not None:
             awaiting_stack.set([*traceback.walk_stack(inspect.currentframe())])
-        return await asyncio.to_thread(function, *args, **kwargs)
+        send = partial(function, *args, **kwargs)
+        return await asyncio.get_running_loop().run_in_executor(request_threads.get(), copy_context().run, send)
 
     return call

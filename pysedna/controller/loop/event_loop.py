@@ -1,8 +1,9 @@
 """Runs the asynchronous reconciles, tasks and lifespans of a manager on one event loop.
 
-The event loop has its own thread, and the controllers' workers are still threads. A worker passes the coroutine to the
-loop and waits until the coroutine has ended. So, as with synchronous reconciles, two reconciles of one key never
-overlap, and no more reconciles run at once than there are workers.
+The event loop has its own thread, unless the program has called `Manager.run_async` on a loop of its own, the *host*.
+The controllers' workers are threads in both cases. A worker passes the coroutine to the loop and waits until the
+coroutine has ended. So, as with synchronous reconciles, two reconciles of one key never overlap, and no more reconciles
+run at once than there are workers.
 """
 
 from __future__ import annotations
@@ -12,10 +13,12 @@ import threading
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import FIRST_COMPLETED, CancelledError, Future, ThreadPoolExecutor, wait
 from contextlib import AbstractAsyncContextManager, contextmanager, suppress
+from functools import partial
 from typing import Any, TypeVar
 
 from leaderelection import NotLeading
 from pysedna.controller.errors import Cancelled, ControllerError, TemporaryError
+from pysedna.controller.loop.async_client import request_threads
 from pysedna.controller.loop.attempt import Attempt
 
 T = TypeVar("T")
@@ -24,20 +27,52 @@ _CHECK_SECONDS = 0.25  # how often to check whether a coroutine has to be cancel
 _CANCELLED_BY_OTHERS = "something other than the controller cancelled the reconcile"
 
 
-class EventLoop:
-    """An event loop on its own thread, which runs until `close`. Thread-safe.
+class Host:
+    """The running event loop of a program, which a manager borrows for the duration of an ``async with`` block.
 
-    :param threads: how many calls in `asyncio.to_thread`, such as requests of the client, can run at once
+    When a program ends or crashes, `asyncio.run` cancels all tasks at once. The manager must still stop in order: a
+    second cancellation would interrupt the cleanup of a reconcile, and that cleanup may need an open lifespan. So this
+    class keeps a task that nothing else knows. If that task is cancelled, all tasks have been cancelled.
     """
 
-    def __init__(self, name: str, threads: int) -> None:
-        started: Future[asyncio.AbstractEventLoop] = Future()
-        pool = ThreadPoolExecutor(threads, thread_name_prefix=f"{name}-request")
-        self._thread = threading.Thread(target=_serve, args=(started, pool), name=f"{name}-event-loop", daemon=True)
-        self._thread.start()
-        self._loop = started.result()
-        self.thread_id = self._thread.ident or 0
+    def __init__(self) -> None:
+        self.loop, self.thread_id = asyncio.get_running_loop(), threading.get_ident()
+        self._is_returned = asyncio.Event()
+        self._sentinel = self.loop.create_task(self._is_returned.wait())
+
+    def is_ending(self) -> bool:
+        """Return whether all tasks of the loop have been cancelled."""
+        return self._sentinel.cancelling() > 0
+
+    async def __aenter__(self) -> Host:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self._is_returned.set()
+        with suppress(asyncio.CancelledError):  # a late cancellation must not hide the manager's error
+            await self._sentinel
+
+
+class EventLoop:
+    """Runs coroutines for other threads, until `close`. Thread-safe.
+
+    :param threads: how many requests of coroutines can be in flight at once
+    :param host: the loop to run on. With None, a new loop runs on its own thread, and `asyncio.to_thread` shares the
+        threads of the requests
+    """
+
+    def __init__(self, name: str, threads: int, host: Host | None = None) -> None:
+        self._pool = ThreadPoolExecutor(threads, thread_name_prefix=f"{name}-request")
+        self._host = host
         self._tasks: set[asyncio.Task[BaseException | None]] = set()  # asyncio keeps only weak references to tasks
+        if host is None:
+            started: Future[asyncio.AbstractEventLoop] = Future()
+            serve = partial(_serve, started, self._pool)
+            self._thread = threading.Thread(target=serve, name=f"{name}-event-loop", daemon=True)
+            self._thread.start()
+            self._loop, self.thread_id = started.result(), self._thread.ident or 0
+        else:
+            self._loop, self.thread_id = host.loop, host.thread_id
 
     def run(self, awaitable: Awaitable[object], attempt: Attempt) -> object:
         """Run `awaitable` on the loop, block until it has ended, and return its result or raise its exception.
@@ -46,11 +81,12 @@ class EventLoop:
         then cancelled, and this method raises the exception from `attempt.check` instead of CancelledError.
         """
         try:
-            return asyncio.run_coroutine_threadsafe(_supervise(awaitable, attempt), self._loop).result()
+            return asyncio.run_coroutine_threadsafe(self._supervise(awaitable, attempt), self._loop).result()
         except _Exit as error:
             raise error.reason from None
-        except CancelledError as error:  # the task was cancelled after its last `await`
-            raise RuntimeError(_CANCELLED_BY_OTHERS) from error
+        except CancelledError as error:  # the program is ending, or the task was cancelled after its last `await`
+            reason = Cancelled("the program is ending") if self._is_ending() else RuntimeError(_CANCELLED_BY_OTHERS)
+            raise reason from error
 
     def start(
         self, function: Callable[[], Awaitable[object]], on_end: Callable[[BaseException | None], None]
@@ -62,6 +98,7 @@ class EventLoop:
         created: Future[asyncio.Task[BaseException | None]] = Future()
 
         async def work() -> BaseException | None:
+            request_threads.set(self._pool)
             try:
                 await function()
             except BaseException as error:  # noqa: BLE001 - SystemExit would end the loop
@@ -78,7 +115,7 @@ class EventLoop:
             created.set_result(task)
 
         self._loop.call_soon_threadsafe(create)
-        return lambda: self._call(lambda: created.result().cancel())
+        return lambda: self._call(lambda: self._cancel(created.result()))
 
     @contextmanager
     def entered(
@@ -100,7 +137,12 @@ class EventLoop:
         async def hold() -> None:
             async with block as result:
                 value.set_result(result)
-                await leave.wait()
+                try:
+                    await leave.wait()
+                except asyncio.CancelledError:
+                    if not self._is_ending():
+                        raise
+                    await leave.wait()
 
         def end(error: BaseException | None) -> None:
             if value.done() and not leave.is_set():
@@ -123,14 +165,65 @@ class EventLoop:
             if (error := ended.result()) is not None:
                 raise error
 
+    async def _supervise(self, awaitable: Awaitable[object], attempt: Attempt) -> object:
+        """Await `awaitable`, and cancel it once `attempt.check` reports a timeout, a shutdown or a lost lease.
+
+        A timer calls `attempt.check`, because a separate task for the checks would cost more iterations of the loop.
+        """
+        request_threads.set(self._pool)
+        task = asyncio.current_task()
+        assert task is not None
+        reason: Cancelled | NotLeading | None = None
+        timer: asyncio.TimerHandle
+
+        def check_later() -> asyncio.TimerHandle:
+            left = attempt.remaining()
+            return task.get_loop().call_later(_CHECK_SECONDS if left is None else min(left, _CHECK_SECONDS), check)
+
+        def check() -> None:
+            nonlocal reason, timer
+            try:
+                attempt.check()
+            except (Cancelled, NotLeading) as error:
+                reason = error
+                self._cancel(task)
+            else:
+                timer = check_later()
+
+        timer = check_later()
+        try:
+            return await awaitable
+        except asyncio.CancelledError as error:
+            if self._is_ending():
+                raise  # `asyncio.run` would log any other exception as unhandled
+            raise reason or RuntimeError(_CANCELLED_BY_OTHERS) from error
+        except ExceptionGroup as group:  # a TaskGroup wraps the errors of its tasks, even if all of them are expected
+            if all(isinstance(error, TemporaryError) for error in group.exceptions):
+                raise group.exceptions[0] from None
+            raise
+        except (SystemExit, KeyboardInterrupt) as error:
+            raise _Exit(error) from None
+        finally:
+            timer.cancel()
+
+    def _is_ending(self) -> bool:
+        return self._host is not None and self._host.is_ending()
+
+    def _cancel(self, task: asyncio.Task[Any]) -> None:
+        """Cancel `task`, unless the end of the program has already cancelled it. See `Host`."""
+        if not (self._is_ending() and task.cancelling()):
+            task.cancel()
+
     def _call(self, function: Callable[[], object]) -> None:
         with suppress(RuntimeError):  # raised if the loop is closed, in which case its tasks have already ended
             self._loop.call_soon_threadsafe(function)
 
     def close(self) -> None:
-        """Cancel the remaining tasks, wait for them and for calls in `asyncio.to_thread`, and join the thread."""
-        self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join()
+        """Wait for the requests in flight. Unless the loop is a host, also cancel its remaining tasks and stop it."""
+        if self._host is None:
+            self._loop.call_soon_threadsafe(self._loop.stop)
+            self._thread.join()
+        self._pool.shutdown()
 
 
 class _Exit(Exception):
@@ -146,42 +239,3 @@ def _serve(started: Future[asyncio.AbstractEventLoop], pool: ThreadPoolExecutor)
         loop.set_default_executor(pool)
         started.set_result(loop)
         loop.run_forever()
-
-
-async def _supervise(awaitable: Awaitable[object], attempt: Attempt) -> object:
-    """Await `awaitable`, and cancel it once `attempt.check` reports a timeout, a shutdown or a lost lease.
-
-    A timer calls `attempt.check`, because a separate asyncio task for the checks would cost more event loop iterations.
-    """
-    task = asyncio.current_task()
-    assert task is not None
-    reason: Cancelled | NotLeading | None = None
-    timer: asyncio.TimerHandle
-
-    def check_later() -> asyncio.TimerHandle:
-        left = attempt.remaining()
-        return task.get_loop().call_later(_CHECK_SECONDS if left is None else min(left, _CHECK_SECONDS), check)
-
-    def check() -> None:
-        nonlocal reason, timer
-        try:
-            attempt.check()
-        except (Cancelled, NotLeading) as error:
-            reason = error
-            task.cancel()
-        else:
-            timer = check_later()
-
-    timer = check_later()
-    try:
-        return await awaitable
-    except asyncio.CancelledError as error:
-        raise reason or RuntimeError(_CANCELLED_BY_OTHERS) from error
-    except ExceptionGroup as group:  # a TaskGroup wraps the errors of its tasks, even if all of them are expected
-        if all(isinstance(error, TemporaryError) for error in group.exceptions):
-            raise group.exceptions[0] from None
-        raise
-    except (SystemExit, KeyboardInterrupt) as error:
-        raise _Exit(error) from None
-    finally:
-        timer.cancel()

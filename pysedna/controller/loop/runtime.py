@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from pysedna.controller.errors import ControllerError
 
 if TYPE_CHECKING:
-    from pysedna.controller.loop.event_loop import EventLoop
+    from pysedna.controller.loop.event_loop import EventLoop, Host
 
 T = TypeVar("T")
 Lifespan = Callable[[Any], AbstractContextManager[T] | AbstractAsyncContextManager[T]]
@@ -40,6 +40,8 @@ class Runtime:
         self.lifespans: list[Lifespan[Any]] = []
         self.threads = REQUESTS
         """The size of the event loop's thread pool. Changing it has no effect once the loop has started."""
+        self.host: Host | None = None
+        """The event loop of the program, if the program has called `Manager.run_async`."""
         self.is_open = threading.Event()
         self._manager, self._name = manager, name
         self._loop: EventLoop | None = None
@@ -63,7 +65,7 @@ class Runtime:
 
         with self._loop_lock:
             if self._loop is None:
-                self._loop = EventLoop(self._name, self.threads)
+                self._loop = EventLoop(self._name, self.threads, self.host)
             return self._loop
 
     def run(self, stop: threading.Event) -> None:
