@@ -264,46 +264,47 @@ class MapInitializer:
         for name, function, attach in self._registry.sources():
             try:
                 found = function(self.config)
+                is_pinned = found is not None and self._pin(found)
             except Exception as error:  # noqa: BLE001 - user code may raise anything; the next attempt calls it again
-                problems.append(f"{name}: {error}")
                 failure = None if isinstance(error, BpfError) else error
+                problems.append(f"{name}: {error}" if failure is None else f"{name}: {type(error).__name__}: {error}")
                 break
             if found is None:
                 problems.append(f"{name}: returned no map")
                 continue
-            try:
-                self._check_pin(found)
-            except Exception as error:  # noqa: BLE001 - the function may have returned anything
-                problems.append(f"{name}: {error}")
+            if not is_pinned:  # as after a restart: the pinned map has the entries, and the kernel follows that map
+                problems.append(f"{name}: returned another map than the one that is pinned at {self.config.path}")
+                _log.warning("%s; trying the next source", problems[-1])
                 continue
             self._attach = attach or self._default_attach
             with self._lock:
                 self._map, self._source = found, name
                 if self._stopped:  # `close` was called in the meantime and may have missed this map, so close it here
                     self._drop()
-            skipped = f" ({'; '.join(problems)})" if problems else ""
-            _log.info("the BPF map at %s comes from the source %r%s", self.config.path, name, skipped)
+            _log.info("the BPF map at %s comes from the source %r", self.config.path, name)
             return
         problem = "; ".join(problems)
         if problem != self._problem:
             _log.warning("there is no BPF map, trying again every %g s: %s", INTERVAL, problem, exc_info=failure)
         self._problem = problem
 
-    def _check_pin(self, found: HashMap) -> None:
-        """Make sure that `found` is pinned at the configured path, because `current` looks for the map there."""
-        path = self.config.path
+    def _pin(self, found: object) -> bool:
+        """Pin `found` at the configured path, where `current` looks for it. Return False if another map is there."""
+        if not isinstance(found, HashMap):
+            raise TypeError(f"expected the function to return a HashMap or None, got {type(found).__name__}")
+        is_pinned = False
         try:
-            try:
-                with HashMap.open_pinned(path) as pinned:
-                    if pinned.id != found.id:
-                        raise BpfError(errno.EEXIST, f"returned another map than the one that is pinned at {path}")
-            except BpfError as error:
-                if error.errno != errno.ENOENT:
-                    raise
-                found.pin(path)
-        except BpfError:
-            found.close()
-            raise
+            with HashMap.open_pinned(self.config.path) as pinned:
+                is_pinned = pinned.id == found.id
+        except BpfError as error:
+            if error.errno != errno.ENOENT:
+                raise
+            found.pin(self.config.path)
+            is_pinned = True
+        finally:
+            if not is_pinned:
+                found.close()
+        return is_pinned
 
     def _use_map(self) -> None:
         """Attach the BPF program that reads the pinned map, and keep its links pinned.

@@ -96,10 +96,19 @@ def test_a_function_that_raises_is_tried_again_and_is_not_replaced_by_the_defaul
     registry.register("own", own)
     priorities = make()
     priorities.attempt()
-    assert "own: the module is not loaded yet" in caplog.text
+    assert "own: OSError: the module is not loaded yet" in caplog.text
     assert not os.path.exists(config.path)
     priorities.attempt()
     assert (priorities.status.source, priorities.current().max_entries) == ("own", 3)
+
+
+def test_a_result_that_is_no_map_is_reported_and_is_not_replaced_by_the_default(
+    make: Make, registry: InitRegistry
+) -> None:
+    registry.register("own", lambda config: config.path)
+    priorities = make()
+    priorities.attempt()
+    assert priorities.status.problem.endswith("expected the function to return a HashMap or None, got str")
 
 
 def test_as_long_as_no_function_returns_a_map_the_error_says_why(
