@@ -220,7 +220,7 @@ def test_a_lister_selects_exactly_the_objects_that_match(all_labels, requirement
 
 def test_a_second_selector_decodes_no_object_again(monkeypatch):
     indexer = Indexer()
-    indexer.add(Object.from_dict({"metadata": {"name": "a", "labels": {"app": "web", "tier": "db"}}}))
+    indexer.add(Object.from_dict({"metadata": {"name": "a", "labels": {"app": "web", "tier": "db", "n": "2"}}}))
     assert Lister(indexer).list(label_selector="app=web")
     monkeypatch.delattr(Object, "_fields")
-    assert Lister(indexer).list(label_selector="tier in (db,cache),!canary")
+    assert Lister(indexer).list(label_selector="tier in (db,cache),!canary,n>1")
