@@ -46,7 +46,8 @@ class FakeClient(Client):
         given as a class or pair is namespaced, has a status subresource and accepts any field. If a
         CustomResourceDefinition needs a conversion webhook, only its storage version is served
     :param clock: the clock that measures the timeouts of watches; by default the monotonic clock
-    :param now: a function that returns the time for timestamps, in seconds since the epoch
+    :param now: a function that returns the time for the server's timestamps, in seconds since the epoch. A
+        controller takes the timestamps of its conditions from the real clock
     :param managed_fields: keep ``metadata.managedFields`` in the returned objects
     :raises ValueError: an object lacks its apiVersion, kind or name
     :raises TypeError: an item of `kinds` is not a CustomResourceDefinition, a model class or a pair
