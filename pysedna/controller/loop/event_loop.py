@@ -15,6 +15,7 @@ from concurrent.futures import FIRST_COMPLETED, CancelledError, Future, ThreadPo
 from contextlib import AbstractAsyncContextManager, contextmanager, suppress
 from functools import partial
 from typing import Any, TypeVar
+from weakref import WeakSet
 
 from leaderelection import NotLeading
 from pysedna.controller.errors import Cancelled, ControllerError, TemporaryError
@@ -37,6 +38,8 @@ class Host:
 
     def __init__(self) -> None:
         self.loop, self.thread_id = asyncio.get_running_loop(), threading.get_ident()
+        self.tasks: WeakSet[asyncio.Task[Any]] = WeakSet()
+        """The tasks of the manager."""
         self._is_returned = asyncio.Event()
         self._sentinel = self.loop.create_task(self._is_returned.wait())
 
@@ -48,6 +51,9 @@ class Host:
         return self
 
     async def __aexit__(self, *_: object) -> None:
+        if self.is_ending():
+            for task in self.tasks:  # `asyncio.run` would wait forever for a cleanup that the manager has given up on
+                task.cancel()
         self._is_returned.set()
         with suppress(asyncio.CancelledError):  # a late cancellation must not hide the manager's error
             await self._sentinel
@@ -98,7 +104,7 @@ class EventLoop:
         created: Future[asyncio.Task[BaseException | None]] = Future()
 
         async def work() -> BaseException | None:
-            request_threads.set(self._pool)
+            self._adopt_current_task()
             try:
                 await function()
             except BaseException as error:  # noqa: BLE001 - SystemExit would end the loop
@@ -170,9 +176,13 @@ class EventLoop:
 
         A timer calls `attempt.check`, because a separate task for the checks would cost more iterations of the loop.
         """
-        request_threads.set(self._pool)
-        task = asyncio.current_task()
-        assert task is not None
+        try:
+            attempt.check()  # the lease may have been lost while the loop was blocked
+        except (Cancelled, NotLeading):
+            if asyncio.iscoroutine(awaitable):
+                awaitable.close()
+            raise
+        task = self._adopt_current_task()
         reason: Cancelled | NotLeading | None = None
         timer: asyncio.TimerHandle
 
@@ -205,6 +215,15 @@ class EventLoop:
             raise _Exit(error) from None
         finally:
             timer.cancel()
+
+    def _adopt_current_task(self) -> asyncio.Task[Any]:
+        """Give the current task the manager's threads for its requests, and make it known to the host."""
+        request_threads.set(self._pool)
+        task = asyncio.current_task()
+        assert task is not None
+        if self._host is not None:
+            self._host.tasks.add(task)
+        return task
 
     def _is_ending(self) -> bool:
         return self._host is not None and self._host.is_ending()

@@ -11,7 +11,7 @@ import pytest
 from leaderelection import Config
 from pysedna.controller import LeaderElection, LeadershipLost, Manager, ManagerStopped, ShutdownTimeout
 from pysedna.testing import FakeClient
-from tests.support.waiting import TIMEOUT
+from tests.support.waiting import TIMEOUT, eventually
 
 CONFIG_MAP, LEASE = ("v1", "ConfigMap"), ("coordination.k8s.io/v1", "Lease")
 
@@ -139,6 +139,43 @@ def test_a_cleanup_that_hangs_keeps_the_lease_and_is_reported_to_the_caller():
             await running
         assert holder(manager)
         may_end.set()
+
+    asyncio.run(main())
+
+
+def test_a_cleanup_that_hangs_does_not_keep_a_crashed_program_alive():
+    async def reconcile(key, context):
+        try:
+            await forever()
+        finally:
+            await forever()
+
+    async def main():
+        await start(new_manager(graceful_timeout=0.1), reconcile)
+        raise ZeroDivisionError
+
+    with pytest.raises(ZeroDivisionError):
+        asyncio.run(main())
+
+
+def test_a_reconcile_does_not_begin_if_the_lease_was_lost_while_the_loop_was_blocked():
+    manager, keys = new_manager(), asyncio.Queue()
+
+    async def reconcile(key, context):
+        keys.put_nowait(key)
+
+    async def main():
+        controller = manager.controller("maps", CONFIG_MAP, reconcile, workers=1)
+        running = asyncio.create_task(manager.run_async())
+        await keys.get()
+        await asyncio.to_thread(eventually, lambda: not controller.status().active)
+        controller.enqueue("default/late")  # from here on, the loop is blocked
+        eventually(lambda: controller.status().active)
+        manager.client.resource(LEASE).patch("default/a", {"spec": {"holderIdentity": "another"}})
+        eventually(lambda: not manager.is_leader())
+        with pytest.raises(LeadershipLost):
+            await running
+        assert keys.empty()
 
     asyncio.run(main())
 
