@@ -35,6 +35,7 @@ class BatchInferenceJobSpec(JobWorker, frozen=True, kw_only=True):
 
     model: Reference
     dataset: Reference
+    batch_size: int = 32
 
 
 class BatchInferenceJob(msgspec.Struct):
@@ -66,7 +67,7 @@ def workers(
         Worker(
             "inference",
             job.spec.template,
-            {"PART": str(index)},
+            {"PART": str(index), "BATCH_SIZE": str(job.spec.batch_size)},
             inputs,
             index=index,
         )

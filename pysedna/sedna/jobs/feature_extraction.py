@@ -41,7 +41,7 @@ def workers(job: Job[FeatureExtractionServiceSpec], options: JobOptions) -> list
             inputs=[Input("MODEL_URL", model=job.spec.model.name, download=True)],
             replicas=job.spec.replicas,
             port=PORT,
-            shape={"kafkaSupport": bool(job.spec.kafka_support)},
+            replace_on={"kafkaSupport": bool(job.spec.kafka_support)},
         )
     ]
 

@@ -62,6 +62,7 @@ def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Wor
         },
         inputs=inputs,
         port=AGGREGATION_PORT,
+        replace_on={},
         must_succeed=AGGREGATION in must_succeed,
     )
     training = [
@@ -81,6 +82,7 @@ def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Wor
             index=index,
             at_edge=True,  # send the job to the local controller on this worker's node
             host_network=True,
+            replace_on={},
             must_succeed=TRAIN in must_succeed,
         )
         for index, worker in enumerate(spec.training_workers)

@@ -92,7 +92,7 @@ def _inference(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> Wor
         [Input("MODEL_URL", model=deploy.model.name, download=True)],
         options,
         environment={**mining, **hot},
-        shape={**mining, **hot} if hot else {**mining, "deployed": deployment_of(job)},
+        replace_on={**mining, **hot} if hot else {**mining, "deployed": deployment_of(job)},
     )
 
 

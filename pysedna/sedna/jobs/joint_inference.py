@@ -39,6 +39,7 @@ def workers(job: Job[JointInferenceServiceSpec], options: JobOptions) -> list[Wo
             },
             inputs=[Input("MODEL_URL", model=cloud.model.name, download=True)],
             port=BIG_MODEL_PORT,
+            replace_on={},
             autoscaling=cloud.hpa,
         ),
         Worker(
@@ -54,8 +55,8 @@ def workers(job: Job[JointInferenceServiceSpec], options: JobOptions) -> list[Wo
             },
             inputs=[Input("MODEL_URL", model=edge.model.name, download=True)],
             at_edge=True,  # send the job to the local controller on this worker's node
-            # The worker is replaced when a value in `shape` changes, just as when its template or its inputs change.
-            shape={"hardExampleMining": {"name": mining.name, "parameters": parameters}},
+            # LC_SERVER comes from an option of the manager, so a change of that variable must not replace the worker.
+            replace_on={"hardExampleMining": {"name": mining.name, "parameters": parameters}},
             autoscaling=edge.hpa,
         ),
     ]

@@ -79,7 +79,7 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
             Input("OUTPUT_URL", url=f"{directory}/", secret=secret),
         ]
         template = spec.deploy_spec.template
-        made.append(learning_worker(job, INFERENCE, template, inputs, options, shape={"deployed": deployed}))
+        made.append(learning_worker(job, INFERENCE, template, inputs, options, replace_on={"deployed": deployed}))
     return made
 
 

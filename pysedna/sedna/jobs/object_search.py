@@ -38,6 +38,7 @@ def workers(job: Job[ObjectSearchServiceSpec], options: JobOptions) -> list[Work
         },
         inputs=[],
         port=USER_PORT,
+        replace_on={},
     )
     address = {"USERWORKER_URL": names.service_address(job.name, job.namespace, USER, USER_PORT)}
     return [

@@ -64,6 +64,7 @@ def tracking_workers(
                 **(environment or {}),
             },
             inputs=[],
+            replace_on={},
             index=index,
             exclusive=True,
         )

@@ -41,7 +41,7 @@ def workers(job: Job[ReidJobSpec], options: JobOptions) -> list[Worker]:
             inputs=[],
             index=index,
             port=PORT,
-            shape={"kafkaSupport": bool(job.spec.kafka_support)},
+            replace_on={"kafkaSupport": bool(job.spec.kafka_support)},
         )
         for index in range(completions(job.spec))
     ]

@@ -42,7 +42,7 @@ def workers(job: Job[VideoAnalyticsJobSpec], options: JobOptions) -> list[Worker
             inputs=[Input("MODEL_URL", model=job.spec.model.name, download=True)],
             index=index,
             port=PORT,
-            shape={"kafkaSupport": bool(job.spec.kafka_support)},
+            replace_on={"kafkaSupport": bool(job.spec.kafka_support)},
         )
         for index in range(completions(job.spec))
     ]

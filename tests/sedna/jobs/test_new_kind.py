@@ -9,11 +9,13 @@ from typing import Any
 
 import pytest
 
+from informers.kinds import DEPLOYMENT, POD
 from pysedna.controller import crd
 from pysedna.sedna.api import FederatedLearningJobSpec
 from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.worker import Input, Worker
+from pysedna.sedna.jobs.children.workload import workloads_of
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind
 from pysedna.sedna.jobs.reconcile.lifecycle import KeepsRunning, Lifecycle, RunsToCompletion
@@ -54,7 +56,9 @@ def test_a_kind_that_lists_one_worker_gets_its_child_and_its_status(
     assert {field: stored[field] for field in status} == status
 
 
-def test_an_installed_package_adds_a_kind_of_another_api_group(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_installed_package_adds_a_kind_whose_workers_come_back_and_follow_an_edit(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     folder = Path(__file__).parents[3] / "examples" / "batch_inference"
     project = tomllib.loads((folder / "pyproject.toml").read_text())["project"]
     module, name = project["entry-points"]["pysedna.controllers"]["batchinferencejob"].split(":")
@@ -75,3 +79,22 @@ def test_an_installed_package_adds_a_kind_of_another_api_group(monkeypatch: pyte
     cluster.delete(world.POD, "a-inference-1")
     world.settle(cluster, manager)
     assert [pod["metadata"]["name"] for pod in cluster.all(world.POD)] == workers
+
+    cluster.patch(("example.com/v1", "BatchInferenceJob"), "a", {"spec": {"batchSize": 64}})
+    world.settle(cluster, manager)
+    variables = [pod["spec"]["containers"][0]["env"] for pod in cluster.all(world.POD)]
+    assert [{"name": "BATCH_SIZE", "value": "64"} in each for each in variables] == [True, True]
+
+
+@pytest.mark.parametrize(
+    ("replace_on", "is_replaced"), [(None, True), ({"BATCH_SIZE": "32"}, False), ({}, False)], ids=str
+)
+@pytest.mark.parametrize("kind", [POD, DEPLOYMENT])
+def test_a_changed_variable_replaces_a_worker_unless_it_is_excluded(
+    kind: Any, replace_on: dict[str, str] | None, is_replaced: bool
+) -> None:
+    def hash_with(server: str) -> str:
+        worker = Worker("only", make.template(), {"BATCH_SIZE": "32", "SERVER": server}, [], replace_on=replace_on)
+        return workloads_of(make.federated_job(), [worker], kind)[0].spec_hash
+
+    assert (hash_with("a") != hash_with("b")) is is_replaced

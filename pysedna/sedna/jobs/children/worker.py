@@ -54,9 +54,10 @@ class Worker:
         worker replaces the pods of all workers.
     :param must_succeed: the job is complete when all workers that have this flag have succeeded.
     :param adoptable: whether to keep this worker's existing pod if Sedna's Global Manager has started that pod.
-    :param shape: values from the job's spec whose change must replace the worker. The template and the inputs need not
-        be listed, because a change to them always replaces the worker. A change of `environment` alone does not replace
-        the worker, so that a new version of the manager can set different variables without restarting workers.
+    :param replace_on: the values, by name, whose change replaces the worker, in addition to the template and the
+        inputs. With None, these are all variables of `environment`. If a variable depends on anything but the job's
+        spec, list only the other values here. Sedna's own kinds do that, so that a new version or option of the manager
+        restarts no worker.
     :param edition: a value that changes whenever the job overwrites the files that the worker downloads. If a server is
         unreachable, a new pod uses the node's earlier download only if that download had the same edition.
     :param deployed: the time at which a learning job deployed the model that this worker serves.
@@ -76,7 +77,7 @@ class Worker:
     independent: bool = False
     must_succeed: bool = True
     adoptable: bool = True
-    shape: Any = None
+    replace_on: Mapping[str, Any] | None = None
     edition: str = ""
     deployed: str | None = None
     autoscaling: HorizontalPodAutoscaling | None = None

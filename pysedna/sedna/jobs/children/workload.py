@@ -108,10 +108,7 @@ def workloads_of(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKin
         (worker, with_defaults(worker.template, restart_policy=restart_policy, host_network=worker.host_network))
         for worker in workers
     ]
-    parts = [
-        {"template": template, "inputs": msgspec.to_builtins(worker.inputs), "shape": worker.shape}
-        for worker, template in templates
-    ]
+    parts = [_hashed_part(worker, template) for worker, template in templates]
     shared = spec_hash(parts)
     return [
         Workload(
@@ -123,6 +120,12 @@ def workloads_of(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKin
         )
         for (worker, template), part in zip(templates, parts, strict=True)
     ]
+
+
+def _hashed_part(worker: Worker, template: Mapping[str, Any]) -> dict[str, Any]:
+    """Return everything whose change replaces a worker. A change of this format would replace all running workers."""
+    values = worker.environment if worker.replace_on is None else worker.replace_on
+    return {"template": template, "inputs": msgspec.to_builtins(worker.inputs), "shape": values or None}
 
 
 def check(job: Job[Any], workloads: Sequence[Workload]) -> Problem | None:

@@ -107,7 +107,7 @@ def learning_worker(
     options: JobOptions,
     *,
     environment: Mapping[str, str] | None = None,
-    shape: Any = None,
+    replace_on: Mapping[str, Any] | None = None,
 ) -> Worker:
     """Return a worker of the type "train", "eval" or "inference". The inference worker never exits."""
     ends = type != INFERENCE
@@ -116,7 +116,7 @@ def learning_worker(
     # A pod that Sedna's Global Manager has created is normally adopted, so that the pod keeps running. The inference
     # pod of a job in the state Deploy/Ready is an exception. In that state, the Global Manager was about to restart the
     # pod to make it load a new model. The pod is serving the old model, so it must be replaced.
-    awaits_restart = "deployed" in (shape or ()) and state(job.conditions) == (stages.DEPLOY, stages.READY)
+    awaits_restart = "deployed" in (replace_on or ()) and state(job.conditions) == (stages.DEPLOY, stages.READY)
     return Worker(
         type,
         template,
@@ -132,7 +132,7 @@ def learning_worker(
         independent=True,
         must_succeed=ends,
         adoptable=not awaits_restart,
-        shape=shape,
+        replace_on=replace_on or {},
         edition=spec_hash([job.uid, _attempt_of(job) if ends else deployment_of(job)]),
         deployed=None if ends else deployment_of(job),
     )
