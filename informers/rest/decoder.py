@@ -41,7 +41,8 @@ _log = logging.getLogger(__name__)
 
 T = TypeVar("T")
 
-# Deep JSON is cut a little below `MAX_DEPTH`. The result can be decoded, but an object in it still counts as too deep.
+# JSON that msgspec cannot parse is shortened to this many levels. The number is a little higher than `MAX_DEPTH`, so
+# that an object which has lost values is still recognized as too deep.
 _CUT_DEPTH = MAX_DEPTH + 10
 _REMEMBERED_WARNINGS = 1024
 _INVALID = (*BROKEN, ValueError, KeyError)
@@ -218,7 +219,7 @@ class ObjectDecoder:
 
 
 def _decode_repaired(decode: Callable[[bytes], T], data: bytes) -> T:
-    """Call `decode`. If it fails, call it again with valid text and a limited depth."""
+    """Decode `data`. If decoding fails, repair the text, remove the deepest values, and try again."""
     try:
         return decode(data)
     except BROKEN:

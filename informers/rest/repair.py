@@ -60,7 +60,8 @@ def repair_text(data: bytes) -> bytes:
 
 def is_deeper_than(depth: int, data: bytes) -> bool:
     """Return whether JSON has more than `depth` levels of objects and arrays."""
-    # Most objects have too few brackets to be that deep. `replace` is the fastest way to count a rare byte.
+    # Each level needs an opening bracket, so JSON with few brackets needs no exact measurement. For a byte that occurs
+    # rarely, removing the byte and comparing the lengths is faster than `bytes.count`.
     opening = 2 * len(data) - len(data.replace(b"{", b"")) - len(data.replace(b"[", b""))
     if opening <= depth or opening - data.count(b"{}") < depth:  # managedFields consist mostly of empty objects
         return False

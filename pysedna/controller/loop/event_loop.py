@@ -33,7 +33,7 @@ class Host:
 
     When a program ends or crashes, `asyncio.run` cancels all tasks at once. The manager must still stop in order: a
     second cancellation would interrupt the cleanup of a reconcile, and that cleanup may need an open lifespan. So this
-    class keeps a task that nothing else knows. If that task is cancelled, all tasks have been cancelled.
+    class starts a private task that only waits. If that task is cancelled, `asyncio.run` has cancelled all tasks.
     """
 
     def __init__(self) -> None:
@@ -229,7 +229,7 @@ class EventLoop:
         return self._host is not None and self._host.is_ending()
 
     def _cancel(self, task: asyncio.Task[Any]) -> None:
-        """Cancel `task`, unless the end of the program has already cancelled it. See `Host`."""
+        """Cancel `task`, unless `asyncio.run` has already cancelled the task because the program is ending."""
         if not (self._is_ending() and task.cancelling()):
             task.cancel()
 
