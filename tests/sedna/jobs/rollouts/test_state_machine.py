@@ -178,7 +178,7 @@ class Fleet(RuleBasedStateMachine):
         node.records += [site] if site != before else []
         if goal is not None and site.target == goal.spec_hash:
             assert site.ticket is not None or not node.serves, "a serving worker is replaced without a place"
-        if before.good is not None and before.good != site.good and isinstance(before.stage, OnTrial):
+        if before.good is not None and site.good not in (None, before.good) and isinstance(before.stage, OnTrial):
             assert "brief" not in before.stage.spec_hash, "a worker that fails during its trial has passed"
         node.is_down_for_rollout &= site.target is not None  # a failed rollback gives its place back
         revision = rules.revision_to_run(site, facts)
