@@ -144,7 +144,7 @@ def _of_failed_rollbacks(sites: Sequence[Site], since: str) -> Finding:
 def _of_failed_edit(site: Site, since: str) -> Finding:
     title = f"{site.name} {'is going' if site.on_trial else 'has gone'} back to the template that last worked"
     message = _sentence(f"The new {site.worker} worker has failed: {site.failure}")
-    advice = "Edit the job's template again. The manager does not retry a template that has failed."
+    advice = "Edit the job's template again. The manager retries a failed template only if the site was already down."
     key = f"{site.job}/{site.worker}: went back"
     return Finding(key, title, message, advice, _describe(site), since, site.node, (site.job,))
 

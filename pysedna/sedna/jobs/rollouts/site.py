@@ -1,24 +1,38 @@
 """Decides which template one worker runs: when it is replaced, and when it goes back. Does no I/O.
 
-Every replacement of a serving worker needs a place in a wave of the worker's Model (see `waves`). The site keeps that
-place, and the template that last worked, until it is settled again:
+A worker without a readiness probe is ready for a moment in each turn of a crash loop. So a worker is *healthy* only
+when it has stayed ready for `Timing.min_ready`. The one exception is the first template of a site, which is trusted
+as soon as it is ready, because there is nothing better to go back to.
+
+Every replacement of a serving worker needs a place in a wave of the worker's Model (see `waves`), and only a healthy
+worker gets a place. The site keeps that place, and the template that last worked, until it is settled again:
 
 =========  =====================================================================  ==========
 stage      event                                                                  next stage
 =========  =====================================================================  ==========
 any        the node is prepared, and the site has a place or needs no place       OnTrial
 Settled    the worker has a template that the site has not chosen                 OnTrial
-OnTrial    the worker has stayed ready for `Timing.min_ready`                     Settled
+OnTrial    the new worker has stayed ready for `Timing.min_ready`                 Settled
 OnTrial    the worker fails, or the trial is called off                           GoingBack
 OnTrial    the same, but no other template has worked                             Settled
 GoingBack  the worker is ready, or fails                                          Settled
 =========  =====================================================================  ==========
 
+=========  ============================================  ==================================================
+field      is set when                                   is cleared when
+=========  ============================================  ==================================================
+`outage`   the worker is not ready, or has restarted     the worker is healthy, offline or paused
+`good`     the site is settled and healthy, or the       the first template fails its trial, or the saved
+           first template is ready                       template may no longer be used
+`failure`  a trial fails, or the site is skipped during  a trial is passed, the failed template is healthy
+           a trial                                       after all, or that template is no longer desired
+=========  ============================================  ==================================================
+
 A reconcile calls four functions in this order:
 
-1. `judge` looks at the worker, and applies all rows of the table but the first.
+1. `judge` looks at the worker, and applies both tables, except for the first row of the stages.
 2. `goal_of` returns the template that should replace the worker next. The caller runs a download pod for that template.
-3. `proceed` applies the first row, and answers a new ticket.
+3. `proceed` applies that first row, and answers a new ticket.
 4. `revision_to_run` returns the template that the worker's Deployment or pod should have now.
 
 The caller stores the site's record before it changes the worker. So after a crash, the record is never behind.
@@ -38,6 +52,7 @@ from pysedna.sedna.jobs.children.labels import models_hash, template_part
 from pysedna.sedna.jobs.children.problems import INVALID_ANNOTATION, NORMAL, Problem
 from pysedna.sedna.jobs.children.references import Version
 from pysedna.sedna.jobs.rollouts.records import (
+    Awaited,
     Blocked,
     Failure,
     Fetched,
@@ -78,6 +93,7 @@ class Health(NamedTuple):
     :param startup: how far `pods` have come, which are the pods with the template to run.
     :param cause: why these pods are not ready, as far as that is known.
     :param is_vacant: a replacement would stop nothing, because the worker is scaled to 0 or leaves an offline node.
+    :param restarts: the restarts of the site's steadiest pod. They reveal a crash between two reconciles.
     """
 
     state: State
@@ -85,6 +101,7 @@ class Health(NamedTuple):
     cause: str = ""
     pods: Pods = Pods()
     is_vacant: bool = False
+    restarts: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,14 +147,14 @@ class Facts:
 
 def judge(site: Site, facts: Facts, now: float) -> Site:
     """Return the site with the worker's state, and in its next stage if a verdict is due."""
-    site = _notice_template(replace(site, state=facts.health.state, outage=_outage(site, facts, now)), facts)
+    site = _notice_template(site, facts)
+    site = replace(site, state=facts.health.state, restarts=facts.health.restarts, outage=_outage(site, facts, now))
     match site.stage:
         case OnTrial() as trial:
             site = _judge_trial(site, trial, facts, now)
         case GoingBack() as rollback:
             site = _judge_rollback(site, rollback, facts, now)
-    # A site without a last good template has nothing better to go back to, so it does not wait for the verdict.
-    has_passed = isinstance(site.stage, Settled) or (site.good is None and site.target == facts.live)
+    has_passed = (isinstance(site.stage, Settled) and site.is_healthy) or _runs_first_template(site, facts)
     if has_passed and facts.health.startup == "ready" and facts.can_save and facts.live is not None:
         site = replace(site, good=Revision(spec_hash=facts.live, version=site.version))
     if site.failure is not None and not _still_matters(site.failure, site, facts):
@@ -172,7 +189,7 @@ def proceed(site: Site, facts: Facts, goal: Revision | None, obstacle: Problem |
         site = answer(site, facts.ticket)
         return site if goal is None or obstacle is not None else _begin(site, goal, site.ticket)
     if (ticket := _new_ticket(site, facts)) is not None:
-        if _is_valid(ticket, site, facts) and site.state == "Serving" and not facts.is_halted:
+        if _is_valid(ticket, site, facts) and site.is_healthy and not facts.is_halted:
             if obstacle is None:
                 return _begin(answer(site, ticket), goal, ticket)
             is_in_time = isinstance(site.download, Repeating) and 0 <= now - site.download.since < facts.timing.deadline
@@ -183,9 +200,10 @@ def proceed(site: Site, facts: Facts, goal: Revision | None, obstacle: Problem |
         return replace(site, download=Blocked(cause=obstacle.message))
     if _has_fetched(site, goal, facts):
         return site
+    if obstacle is not None:
+        return replace(site, download=Awaited() if goal.version == site.version else None)
     expires = None if facts.has_cache else now + FRESH_SECONDS
-    fetched = Fetched(spec_hash=goal.spec_hash, version=facts.latest.version.id, expires=expires)
-    return replace(site, download=fetched if obstacle is None else None)
+    return replace(site, download=Fetched(spec_hash=goal.spec_hash, version=facts.latest.version.id, expires=expires))
 
 
 def revision_to_run(site: Site, facts: Facts) -> Revision:
@@ -219,8 +237,11 @@ def pause(site: Site, ticket: Ticket | None) -> Site:
 def seconds_left(site: Site, facts: Facts, now: float) -> float | None:
     """Return the seconds until `judge` or `proceed` may decide otherwise even though nothing has changed."""
     ends = [site.download.since + facts.timing.deadline] if isinstance(site.download, Repeating) else []
-    if site.outage is not None and site.good is not None:
-        ends.append(site.outage.since + _restart_seconds(facts))
+    match site.outage:
+        case Outage(ready=None, since=since) if site.good is not None:
+            ends.append(since + _restart_seconds(facts))
+        case Outage(ready=float(ready)) if isinstance(site.stage, Settled):  # otherwise it ends with the stage
+            ends.append(ready + facts.timing.min_ready)
     match site.stage:
         case OnTrial(ready=float(ready)):
             ends.append(ready + facts.timing.min_ready)
@@ -244,8 +265,11 @@ def read_timing(*annotations: Mapping[str, str]) -> Timing | Problem:
 # The transitions
 
 
-def _begin(site: Site, revision: Revision, ticket: Ticket | None) -> Site:
-    return replace(site, version=revision.version, stage=OnTrial(spec_hash=revision.spec_hash, ticket=ticket))
+def _begin(site: Site, revision: Revision, ticket: Ticket | None, *, is_first: bool = False) -> Site:
+    trial = OnTrial(spec_hash=revision.spec_hash, ticket=ticket, is_first=is_first, is_repair=site.outage is not None)
+    # An edit may repair a first template that crashes, before the verdict on that template is due.
+    good = None if site.state == "Failing" and isinstance(site.stage, OnTrial) and site.stage.is_first else site.good
+    return replace(site, version=revision.version, stage=trial, good=good)
 
 
 def _go_back(site: Site) -> Site:
@@ -270,7 +294,11 @@ def _notice_template(site: Site, facts: Facts) -> Site:
     if is_endless or (judged is not None and judged.spec_hash == live):
         return replace(site, version=version)
     held = None if _new_ticket(site, facts) else facts.ticket  # the rollout still counts this place as taken
-    return _begin(site, Revision(spec_hash=live, version=version), held)
+    return _begin(site, Revision(spec_hash=live, version=version), held, is_first=site.good is site.failure is None)
+
+
+def _runs_first_template(site: Site, facts: Facts) -> bool:
+    return isinstance(site.stage, OnTrial) and site.stage.is_first and site.target == facts.live
 
 
 def _judge_trial(site: Site, trial: OnTrial, facts: Facts, now: float) -> Site:
@@ -283,7 +311,8 @@ def _judge_trial(site: Site, trial: OnTrial, facts: Facts, now: float) -> Site:
         return replace(site, stage=_without_times(trial))
     cause = _cause_if_unstable(trial.pods, facts.health) if now >= started + RECOVERY_SECONDS else ""
     if cause := cause or ("" if is_ready else _cause_if_late(facts, started, now)):
-        return _go_back(replace(site, failure=_failure(site, trial, facts, cause)))
+        failure = _failure(site, trial, facts, cause)
+        return _go_back(replace(site, failure=failure, good=None if trial.is_first else site.good))
     if not is_ready:
         return replace(site, stage=replace(trial, started=started, ready=None, pods=None))
     ready = now if trial.ready is None or trial.pods != pods else min(trial.ready, now)
@@ -321,7 +350,9 @@ def _start_of(stage: OnTrial | GoingBack, facts: Facts, now: float) -> float | N
 
 
 def _without_times(stage: OnTrial | GoingBack) -> OnTrial | GoingBack:
-    return type(stage)(spec_hash=stage.spec_hash, ticket=stage.ticket)
+    if isinstance(stage, GoingBack):
+        return replace(stage, started=None)
+    return replace(stage, started=None, ready=None, pods=None)
 
 
 def _cause_if_unstable(ready: Pods | None, health: Health) -> str:
@@ -347,13 +378,20 @@ def _failure(site: Site, trial: OnTrial, facts: Facts, cause: str) -> Failure:
     if site.good is not None and template_part(site.good.spec_hash) != template_part(trial.spec_hash):
         suspect = "service" if site.good.version == site.version else "both"
     attempt = "" if facts.rollout is None else facts.rollout.attempt
-    return Failure(spec_hash=trial.spec_hash, cause=cause, suspect=suspect, ticket=trial.ticket, attempt=attempt)
+    return Failure(
+        spec_hash=trial.spec_hash,
+        cause=cause,
+        suspect=suspect,
+        ticket=trial.ticket,
+        attempt=attempt,
+        was_repair=trial.is_repair,
+    )
 
 
 def _still_matters(failure: Failure, site: Site, facts: Facts) -> bool:
     """Return whether the failed template, or the failed version of the Model, might be tried again."""
     if facts.health.startup == "ready" and isinstance(site.stage, Settled) and facts.live == failure.spec_hash:
-        return False
+        return not site.is_healthy
     if _lacks_model(site, facts):
         return True  # the Model may be created again with the version that has failed
     if failure.suspect == "Model" and models_hash(failure.spec_hash) == models_hash(facts.latest.spec_hash):
@@ -374,9 +412,16 @@ def _known_revisions(site: Site, facts: Facts) -> Iterator[Revision]:
 
 
 def _outage(site: Site, facts: Facts, now: float) -> Outage | None:
-    if facts.health.state not in ("Starting", "Failing"):
+    """Return the site's outage after the latest look at the worker. `site` has the results of the previous look."""
+    health, before = facts.health, site.outage or Outage(since=now)
+    if health.state in ("Offline", "Paused"):
         return None
-    before = site.outage or Outage(since=now)
+    if health.state == "Serving":
+        has_restarted = health.restarts > site.restarts
+        if (site.outage is None and not has_restarted) or (_runs_first_template(site, facts) and not health.restarts):
+            return None
+        ready = now if before.ready is None or has_restarted else min(before.ready, now)
+        return replace(before, spec_hash="", ready=ready) if now < ready + facts.timing.min_ready else None
     return Outage(
         since=min(before.since, now),
         spec_hash=before.spec_hash or ("" if _lacks_model(site, facts) else facts.latest.spec_hash),
@@ -394,7 +439,7 @@ def _is_down(site: Site, facts: Facts) -> bool:
     All workers may restart at once, for example after a restore from a backup. That must not let an edit pass a wave, a
     halt or a pause. So if the edit may have been waiting already, the site is down only if its outage lasts.
     """
-    if site.outage is None:
+    if site.outage is None or site.state == "Serving":
         return facts.health.is_vacant
     if site.good is None:  # the worker has never served, unless its version is unknown because its record was lost
         may_be_waiting = site.version is None and bool(models_hash(site.target or ""))
@@ -413,24 +458,26 @@ def _allowed_revision(site: Site, facts: Facts) -> Revision | None:
         if facts.latest.version is None or site.ticket is not None or not _is_down(site, facts):
             return facts.latest
         if rollout is not None and rollout.is_version_suspect:
-            has_worked = site.good is not None and site.good.spec_hash != (site.failure and site.failure.spec_hash)
-            version = (version if has_worked else None) or rollout.previous or version
+            version = (version if site.good is not None else None) or rollout.previous or version
         elif rollout is not None and not facts.is_model_paused and site.state != "Paused":
             return facts.latest
     return None if version is None else facts.with_version(version)
 
 
 def _may_follow(failure: Failure, goal: Revision, site: Site, facts: Facts) -> bool:
-    """Return whether a site may try `goal` after a failure. The same edit is tried again only if a user resumes."""
+    """Return whether a site may try `goal` after a failure.
+
+    The same edit is tried again in a wave, where another failure halts the rollout, or if a user resumes. A worker
+    without a Model has no waves, so it repeats only a failed repair, once the worker is healthy.
+    """
     is_same_edit = failure.suspect != "Model" and template_part(failure.spec_hash) == template_part(goal.spec_hash)
     if failure.spec_hash != goal.spec_hash and not (is_same_edit and goal != facts.latest):
         return True
-    if facts.current_rollout is None or facts.skips(site) or not isinstance(site.stage, Settled):
+    if facts.skips(site) or not isinstance(site.stage, Settled):
         return False
-    # A failure outside a wave causes no halt. So the site itself must keep from repeating the edit of its service.
-    if failure.ticket is None and goal.version == site.version:
-        return failure.attempt not in ("", facts.current_rollout.attempt)
-    return needs_ticket(site, facts) or not failure.belongs_to(facts.current_rollout)
+    if facts.current_rollout is None:
+        return not site.model and failure.was_repair and site.is_healthy
+    return (needs_ticket(site, facts) and site.is_up) or not failure.belongs_to(facts.current_rollout)
 
 
 def _new_ticket(site: Site, facts: Facts) -> Ticket | None:

@@ -3,6 +3,8 @@
 A worker crashes if its spec contains "crash", and never becomes ready if its spec contains "hang". An image with
 "missing" in its name cannot be pulled. A download fails if its URL contains a word in `Fleet.gone`, unless the node's
 cache keeps the download for the pod's revision.
+
+A worker whose spec contains "brief", or whose node is in `Fleet.faulty`, is ready for a few seconds after each start.
 """
 
 from __future__ import annotations
@@ -17,6 +19,7 @@ from pysedna.sedna.jobs.children.downloader import uses_node_cache
 from pysedna.sedna.jobs.rollouts.site import MIN_READY
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
+from tests.sedna.jobs.rollouts.container import Container
 
 PAUSED = "pysedna.io/paused"
 STORE = "https://store/"
@@ -46,6 +49,9 @@ class Fleet:
         self.cluster, self.recorder = world.Cluster(definitions=definitions), FakeRecorder()
         self.manager = world.HandManager(self.cluster, SETUPS, recorder=self.recorder)
         self.gone, self.has_cache, self.fewest = {"expired"}, True, 0
+        self.faulty: set[str] = set()
+        self._containers: dict[str, Container] = {}
+        self._wakes: list[float] = []
         self._fetched: set[tuple[str, str]] = set()
         self._kept: dict[str, str] = {}
         self.cluster.create(make.model("little", f"{STORE}v1"))
@@ -123,7 +129,7 @@ class Fleet:
                 if clock.now() >= end:
                     assert not must_happen, f"not within {seconds:g} s: {self.condition('RolledOut')}"
                     return
-                clock.advance(max(0.001, min([end, *self.manager.queue.values()]) - clock.now()))
+                clock.advance(max(0.001, min([end, *self._wakes, *self.manager.queue.values()]) - clock.now()))
 
     def _run_kubelets(self) -> bool:
         before, failing = self.cluster.server.store.version, set()
@@ -135,7 +141,23 @@ class Fleet:
                     status |= {"startTime": "2001-09-09T01:46:40Z"}
                     self.cluster.patch(world.POD, name, {"status": status}, subresource="status")
         self.cluster.run_kubelets(only=lambda name: name not in failing)
+        self._wakes = [
+            self._run_container(pod) for pod in self.workers().values() if pod["status"]["phase"] == "Running"
+        ]
         return self.cluster.server.store.version != before
+
+    def _run_container(self, pod: dict[str, Any]) -> float:
+        """Let a running worker exit and restart if it is faulty. Return the time of its next change."""
+        now, is_faulty = self.manager.clock.now(), pod["spec"]["nodeName"] in self.faulty or "brief" in str(pod["spec"])
+        container = self._containers.setdefault(pod["metadata"]["uid"], Container(now))
+        if container.advance(now, is_faulty=is_faulty):
+            state = {"name": "worker", "state": {"running": {}}} if container.runs else waiting("CrashLoopBackOff")
+            status = {
+                "conditions": [{"type": type, "status": str(container.runs)} for type in ("Ready", "ContainersReady")],
+                "containerStatuses": [state | {"ready": container.runs, "restartCount": container.restarts}],
+            }
+            self.cluster.patch(world.POD, pod["metadata"]["name"], {"status": status}, subresource="status")
+        return container.next_change(is_faulty=is_faulty)
 
     def _failure(self, pod: dict[str, Any]) -> dict[str, Any] | None:
         spec = pod["spec"]

@@ -20,6 +20,7 @@ from pysedna.sedna.jobs.children.references import Version
 from pysedna.sedna.jobs.rollouts import site as rules
 from pysedna.sedna.jobs.rollouts import waves
 from pysedna.sedna.jobs.rollouts.records import OnTrial, Pods, Revision, Rollout, Site, State, Ticket
+from tests.sedna.jobs.rollouts.container import Container
 
 T = TypeVar("T")
 SITES = st.integers(0, 7)
@@ -33,7 +34,8 @@ TIMING = rules.Timing(deadline=60, min_ready=15)
 class Node:
     """One site. A spec hash is "TEMPLATE-URL". `pod` is the spec hash that really runs.
 
-    A pod with "brief" in its hash fails during its trial. `is_broken` makes any pod fail at any time.
+    A pod with "brief" in its hash has no readiness probe and is in a crash loop, and so is any pod while `is_faulty`.
+    `is_broken` makes any pod fail its probe at any time.
     """
 
     records: list[Site]
@@ -44,13 +46,14 @@ class Node:
     is_online: bool = True
     is_paused: bool = False
     is_broken: bool = False
+    is_faulty: bool = False
     is_down_for_rollout: bool = False
     started: float = 0.0
-    has_exited: bool = False
+    container: Container = field(default_factory=lambda: Container(0.0))
 
     @property
     def serves(self) -> bool:
-        return "good" in str(self.pod) and "bad" not in str(self.pod) and not (self.is_broken or self.has_exited)
+        return "good" in str(self.pod) and "bad" not in str(self.pod) and self.container.runs and not self.is_broken
 
     def facts(self, latest: Version, rollout: Rollout | None, ticket: Ticket | None, has_cache: bool) -> rules.Facts:
         startup: rules.Startup = "behind old pods" if self.pod is not None else "under way"
@@ -61,8 +64,9 @@ class Node:
         def with_version(version: Version) -> Revision:
             return Revision(spec_hash=f"{self.template}-{version.url}", version=version)
 
-        pods = Pods(uids=f"{self.pod} {self.started}", are_ready=self.serves)
-        health = rules.Health(state if self.is_online else "Offline", startup, "it crashes", pods)
+        restarts = self.container.restarts
+        pods = Pods(uids=f"{self.pod} {self.started}", restarts=restarts, are_ready=self.serves)
+        health = rules.Health(state if self.is_online else "Offline", startup, "it crashes", pods, restarts=restarts)
         return rules.Facts(
             with_version(latest), with_version, self.live, health, rollout, ticket, TIMING, has_cache=has_cache
         )
@@ -129,11 +133,11 @@ class Fleet(RuleBasedStateMachine):
         if (rollout := self.rollouts[-1]) is not None:
             self.request = waves.Resume(rollout.attempt, () if skip is None else (self.name(skip),))
 
-    @rule(index=SITES, flag=st.sampled_from(["is_online", "is_paused", "is_broken"]))
+    @rule(index=SITES, flag=st.sampled_from(["is_online", "is_paused", "is_broken", "is_faulty"]))
     def toggle(self, index: int, flag: str) -> None:
         node = self.nodes[self.name(index)]
         setattr(node, flag, not getattr(node, flag))
-        node.is_down_for_rollout &= not node.is_broken
+        node.is_down_for_rollout &= not (node.is_broken or node.is_faulty)
 
     @rule(seconds=st.sampled_from([1, 11, 31, 601]))
     def pass_time(self, seconds: float) -> None:
@@ -146,7 +150,8 @@ class Fleet(RuleBasedStateMachine):
         node = self.nodes[self.name(index)]
         if node.is_online:
             node.downloads = dict.fromkeys(node.downloads, True)
-            node.started = self.now if node.pod is None else node.started
+            if node.pod is None:
+                node.started, node.container = self.now, Container(self.now)
             node.pod = node.live if node.pod in (None, node.live) else None
             node.is_down_for_rollout &= not (node.serves and node.pod == node.live)
 
@@ -167,7 +172,8 @@ class Fleet(RuleBasedStateMachine):
     def reconcile_site(self, index: int, age: int, is_killed: bool) -> None:
         name, rollout = self.name(index), older(self.rollouts, age)
         node, ticket = self.nodes[name], rollout.tickets.get(name) if rollout else None
-        node.has_exited = "brief" in str(node.pod) and self.now >= node.started + TIMING.min_ready - 1
+        if node.is_online:
+            node.container.advance(self.now, is_faulty=node.is_faulty or "brief" in str(node.pod))
         before, facts = node.records[-1], node.facts(self.version, rollout, ticket, self.has_cache)
         if node.is_paused:
             node.records.append(rules.pause(before, ticket))
@@ -178,8 +184,12 @@ class Fleet(RuleBasedStateMachine):
         node.records += [site] if site != before else []
         if goal is not None and site.target == goal.spec_hash:
             assert site.ticket is not None or not node.serves, "a serving worker is replaced without a place"
-        if before.good is not None and site.good not in (None, before.good) and isinstance(before.stage, OnTrial):
-            assert "brief" not in before.stage.spec_hash, "a worker that fails during its trial has passed"
+        if site.ticket not in (None, before.ticket) and node.container.restarts:
+            assert self.now >= node.container.since + TIMING.min_ready, "a worker in a crash loop has got a place"
+        if site.good is not None and "brief" in site.good.spec_hash:
+            first = next((each.good or each.failure for each in node.records if each.good or each.failure), None)
+            assert site.good == first, "a template that crashes counts as good, although it is not the first template"
+            assert site.failure is None or site.failure.spec_hash != site.good.spec_hash
         node.is_down_for_rollout &= site.target is not None  # a failed rollback gives its place back
         revision = rules.revision_to_run(site, facts)
         if not is_killed and revision.spec_hash != node.live:
@@ -233,7 +243,7 @@ class Fleet(RuleBasedStateMachine):
             return
         self.version = Version(url="good-at-last")
         for node in self.nodes.values():
-            node.is_broken, node.template = False, "t3"
+            node.is_broken, node.is_faulty, node.template = False, False, "t3"
         reachable = [node for node in self.nodes.values() if node.is_online and not node.is_paused]
         for _ in range(70 + 10 * len(self.nodes)):  # with one place, the sites go one after the other
             self.run(rounds=1)

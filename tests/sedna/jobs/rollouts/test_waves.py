@@ -176,10 +176,11 @@ def test_a_retry_counts_only_once(halted: Fleet) -> None:
     assert (halted.fewest, halted.rollout()) == (3, "0/3 Halted")
 
 
-def test_the_failed_edit_of_a_site_that_was_down_is_reported() -> None:
+def test_the_failed_edit_of_a_site_that_was_down_is_repeated_once_in_a_wave() -> None:
     fleet = Fleet(2)
     crash(fleet, 0)
     fleet.pass_time(40)
     fleet.edit_site(0, image="crash:1")
     fleet.pass_time(100)
     assert fleet.condition("RolledOut")["message"].startswith("1 of 2 sites are up to date, 2 serving; ")
+    assert "the rollout has halted at site-0" in fleet.condition("RolledOut")["message"]
