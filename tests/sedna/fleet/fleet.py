@@ -35,19 +35,24 @@ SHARED = ObjectKey("ns", "little")
 class Fleet:
     """Each site is a JointInferenceService whose edge worker runs on the node of the same name.
 
+    Every 25th site has no readiness probe, and is in a crash loop from the start. These sites are in `looping`, and the
+    other sites are in `working`.
+
     While a test waits in `until`, the leader is killed whenever the nodes have accepted a random number of pods. So the
     kills hit a manager that is busy, and a slow machine gets no more kills than a fast machine.
     """
 
     def __init__(self, plane: ControlPlane, sites: list[str], kubelets: Kubelets, managers: Managers) -> None:
         self.sites, self.kubelets, self.managers = sites, kubelets, managers
+        self.looping = kubelets.faulty = set(sites[::25])
+        self.working = [site for site in sites if site not in self.looping]
         self.client, self.kubectl = plane.client, Kubectl(plane.kubeconfig, plane.folder, SHARED.namespace)
         self.timeout = TIMEOUT + 5 * len(sites)
         # Each site needs two workers and a download pod before the waves of the first rollout begin.
         self._next_kill = 3 * len(sites) + random.randint(1, len(sites) // 2)
 
     def create(self, url: str) -> None:
-        """Create the Models and the services. The edge worker of every tenth site has no readiness probe."""
+        """Create the Models and the services. The edge worker of every fifth site has no readiness probe."""
         self.client.resource("v1", "Namespace").create({"metadata": {"name": SHARED.namespace}})
         shared = make.model(SHARED.name, url)
         # A test may keep a new worker from starting for long.
@@ -57,7 +62,9 @@ class Fleet:
         for site in self.sites:
             spec = make.inference_manifest()["spec"]
             spec["edgeWorker"]["template"] = _template(site, "worker:1")
-            self.client.resource(JI).create({"metadata": {"name": site, "namespace": SHARED.namespace}, "spec": spec})
+            annotations = {MIN_READY: "60"} if site in self.looping else {}
+            metadata = {"name": site, "namespace": SHARED.namespace, "annotations": annotations}
+            self.client.resource(JI).create({"metadata": metadata, "spec": spec})
 
     def ship(self, url: str) -> None:
         self.client.resource(MODEL).patch(SHARED, {"spec": {"url": url}})
@@ -72,9 +79,9 @@ class Fleet:
         return {site for site, served in self.kubelets.serving().items() if served == url}
 
     def reporting(self, text: str) -> set[str]:
-        """Return the sites whose service has this text in its status."""
+        """Return the working sites whose service has this text in its status."""
         services = self.client.resource(JI).list().items
-        return {service.name for service in services if text in str(service.to_dict().get("status"))}
+        return {service.name for service in services if text in str(service.to_dict().get("status"))} - self.looping
 
     def progress(self, url: str) -> Progress | None:
         """Return the progress according to the manager's records, or None if they are about another URL."""
@@ -138,5 +145,5 @@ def running_fleet(size: int, definitions: list[Any], folder: Path) -> Iterator[F
 
 
 def _template(site: str, image: str) -> dict[str, Any]:
-    probe = {} if site.endswith("9") else {"readinessProbe": {"tcpSocket": {"port": 8080}}}
+    probe = {} if site.endswith(("0", "5")) else {"readinessProbe": {"tcpSocket": {"port": 8080}}}
     return make.template(node=site, containers=[{"name": "worker", "image": image, **probe}])

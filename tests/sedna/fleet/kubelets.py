@@ -28,6 +28,7 @@ MISSING_IMAGE = "missing:1"
 HEARTBEAT_SECONDS = 0.1
 """The pause between two heartbeats. The nodes take turns, so that a larger fleet causes no more requests."""
 _DOWNLOAD_SECONDS = 0.5
+_FAULTY_SECONDS = 4.0
 _POLL_SECONDS = 1.0  # no event says that a test has changed `offline` or `slow`
 
 
@@ -56,6 +57,7 @@ class Kubelets:
     - `slow` has the nodes on which a new worker does not start yet. Download pods still finish there.
     - `expired` has the URLs that cannot be downloaded. A node can still restore such a model from its cache.
     - `crashes` has pairs of a node and a URL. On that node, the model makes its worker exit at once.
+    - `faulty` has the nodes on which any worker exits after a few seconds, so that it never serves.
 
     Tests read these attributes:
 
@@ -70,6 +72,7 @@ class Kubelets:
         self.slow: set[str] = set()
         self.expired: set[str] = set()
         self.crashes: set[tuple[str, str]] = set()
+        self.faulty: set[str] = set()
         self.changes: list[Change] = []
         self.accepted = 0
         self._names, self._nodes = nodes, manager.client.resource(NODE)
@@ -159,10 +162,12 @@ class Kubelets:
             return _DOWNLOAD_SECONDS, Failure.REJECTED if url in self.expired and not is_restored else 0
         if _only_pulls(container):
             return 0, 0
+        if node in self.faulty:
+            return _FAULTY_SECONDS, 1
         return (0, 1) if (node, url) in self.crashes else (None, 0)
 
     def _serve(self, pod: _Pod, url: str | None) -> None:
-        if pod.serves != url:
+        if pod.serves != url and pod.node not in self.faulty:
             pod.serves = url
             self.changes.append(Change(pod.node, url))
 

@@ -51,20 +51,20 @@ def test_a_good_model_reaches_all_sites_and_a_bad_edit_stops_at_most_one(
 
 
 class Scene:
-    """The steps of the test. Each step begins and ends with all sites serving."""
+    """The steps of the test. Each step begins and ends with all sites serving, except those in a crash loop."""
 
     def __init__(self, fleet: Fleet, *, has_status: bool) -> None:
         self.fleet, self.kubelets, self.has_status = fleet, fleet.kubelets, has_status
-        self.all, self.quarter = set(fleet.sites), len(fleet.sites) // 4
+        self.all, self.size, self.quarter = set(fleet.working), len(fleet.sites), len(fleet.sites) // 4
 
     def start(self) -> None:
         self.fleet.create(FIRST)
-        self.wait_for("Complete", FIRST, updated=len(self.all))
+        self.wait_for("Complete", FIRST, updated=self.all)
         assert self.fleet.serving(FIRST) == self.all
 
     def ship_a_good_model_while_sites_are_offline(self) -> None:
         """The first two waves stay open until all other sites wait, so that each wave reaches its largest size."""
-        fleet, offline = self.fleet, set(self.fleet.sites[::20])
+        fleet, offline = self.fleet, set(self.fleet.working[::20])
         online = self.all - offline
         with fleet.phase("a good model", may_be_down=self.quarter) as changes:
             self.kubelets.offline, self.kubelets.slow = offline, self.all
@@ -77,10 +77,10 @@ class Scene:
             assert (fleet.serving(GOOD), fleet.serving(FIRST)) == (online, offline)
             assert [change.url for change in changes()[:2]] == [None, GOOD], "the second wave began too early"
             assert len(changes()) == 2 * len(online), "a site was restarted twice"
-            self.expect_columns("True", "Usable", f"{len(online)}/{len(self.all)}", str(len(online)), "Complete")
+            self.expect_columns("True", "Usable", f"{len(online)}/{self.size}", str(len(online)), "Complete")
         with fleet.phase("the offline sites return", may_be_down=len(offline)):
             self.kubelets.offline = set()
-            self.wait_for("Complete", GOOD, updated=len(self.all))
+            self.wait_for("Complete", GOOD, updated=self.all)
             assert fleet.serving(GOOD) == self.all
 
     def ship_an_expired_url(self) -> None:
@@ -88,7 +88,7 @@ class Scene:
             self.kubelets.expired.add(EXPIRED)
             self.fleet.ship(EXPIRED)
             self.wait_until_all_sites_report("whether the URL has expired")
-            self.expect_columns("False", "DownloadFailed", f"0/{len(self.all)}", str(len(self.all)), "Running")
+            self.expect_columns("False", "DownloadFailed", f"0/{self.size}", str(len(self.all)), "Running")
             self.fleet.ship(GOOD)
             self.wait_until_no_site_reports_an_obstacle()
 
@@ -125,11 +125,12 @@ class Scene:
             assert (self.fleet.serving(CRASHING), self.fleet.serving(GOOD)) == (self.all - {site}, {site})
             assert site not in {change.node for change in changes()}
 
-    def wait_for(self, phase: str, url: str, *, updated: int | None = None) -> Progress:
+    def wait_for(self, phase: str, url: str, *, updated: set[str] | None = None) -> Progress:
         def reached() -> Progress | None:
             progress = self.fleet.progress(url)
-            is_settled = progress is not None and not progress.replacing and updated in (None, len(progress.updated))
-            return progress if progress is not None and progress.phase == phase and is_settled else None
+            if progress is None or progress.phase != phase or progress.replacing:
+                return None
+            return progress if updated in (None, {site.name for site in progress.updated}) else None
 
         return self.fleet.until(reached, f"the rollout of {url} is {phase}")
 
@@ -167,14 +168,14 @@ class Scene:
 
     def wait_until_no_site_reports_an_obstacle(self) -> None:
         self.fleet.until(lambda: not self.fleet.reporting(KEPT), "all services have noticed the correction")
-        self.wait_for("Complete", GOOD, updated=len(self.all))
+        self.wait_for("Complete", GOOD, updated=self.all)
 
     def wait_until_gone_back(self) -> str:
         """Wait until the rollout has halted and all sites serve the good model. Return the site that has failed."""
         site = self.halted_site()
         self.fleet.until(lambda: self.fleet.serving(GOOD) == self.all, "all sites serve the good model")
         self.fleet.until(lambda: self.fleet.reporting("went back") == {site}, f"{site} reports its rollback")
-        self.expect_columns("False", "RolloutHalted", f"0/{len(self.all)}", str(len(self.all)), "Halted")
+        self.expect_columns("False", "RolloutHalted", f"0/{self.size}", str(len(self.all)), "Halted")
         return site
 
     def halted_site(self) -> str:
