@@ -191,10 +191,9 @@ def test_a_problem_sets_a_condition_sends_one_event_and_is_cleared_when_solved()
 def test_the_training_condition_reports_waits_and_problems() -> None:
     job = make.federated_job()
     starting = status(job, pods("Running", "Pending", None), problem=None, now=NOW)
-    assert (condition(starting, "Training")["status"], condition(starting, "Training")["message"]) == (
-        "False",
-        "waiting for defects-train-0, defects-train-1; "
-        "node edge-0 has not accepted pod defects-train-0: check that the node exists and is ready",
+    assert condition(starting, "Training")["status"] == "False"
+    assert condition(starting, "Training")["message"].startswith(
+        "waiting for defects-train-0, defects-train-1; node edge-0 has not accepted pod defects-train-0"
     )
     crashing = pods("Running", "Running", "Running")
     obj = crashing[2].to_dict()

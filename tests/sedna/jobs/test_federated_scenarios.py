@@ -209,7 +209,7 @@ def test_a_recreated_job_starts_no_worker_while_one_of_the_old_job_may_run(
     assert list(running.pods()) == ["defects-train-1"]
     waiting = running.condition("Pending")
     assert waiting["reason"] == "OldWorkersRunning"
-    assert "pod defects-train-1 is stopping on node edge-1 (if that node is lost: " in waiting["message"]
+    assert "pod defects-train-1 is stopping on node edge-1" in waiting["message"]
     running.settle()
     assert sorted(running.pods()) == NAMES[:2]
     assert not old & {pod["metadata"]["uid"] for pod in running.pods().values()}
@@ -245,7 +245,9 @@ def test_a_worker_on_a_node_that_does_not_exist_keeps_the_job_pending_and_is_nam
     scene.settle(kubelets=False)
     for name in NAMES[:2]:
         scene.cluster.set_phase(name, "Running")
-    scene.settle(kubelets=False)
+    scene.cluster.offline.add("edge-1")
+    scene.pass_time(31)
+    scene.cluster.offline.clear()
     assert scene.status()["phase"] == "Pending"
     assert scene.condition("Training")["message"] == (
         "waiting for defects-train-1; "

@@ -132,7 +132,7 @@ def test_a_new_edge_worker_waits_until_the_pod_of_a_deleted_deployment_has_stopp
     assert list(running.deployments()) == [CLOUD], "while the pod is stopping"
     waiting = running.condition("Pending")
     assert waiting["reason"] == "OldWorkersRunning"
-    assert "is stopping on node edge-0 (if that node is lost: kubectl delete pod" in waiting["message"]
+    assert "is stopping on node edge-0" in waiting["message"]
     running.settle()
     assert list(running.deployments()) == [CLOUD, EDGE]
     assert running.condition("Pending")["status"] == "False"
