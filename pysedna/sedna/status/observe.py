@@ -411,7 +411,8 @@ def _progress(pod: Object) -> str:
     volumes = [volume.get("hostPath") or {} for volume in (pod.get("spec") or {}).get("volumes") or ()]
     paths = [volume["path"] for volume in volumes if volume.get("type") in ("Directory", "File")]
     needs = f"; it needs {', '.join(paths)} on the node" if paths else ""
-    return pending_message(pod) or f"node {node_name(pod)} has accepted pod {pod.name}, but not started it{needs}"
+    unaccepted = pending_message(pod, is_overdue=False)  # the findings about missing nodes and late pods give advice
+    return unaccepted or f"node {node_name(pod)} has accepted pod {pod.name}, but not started it{needs}"
 
 
 def _running_init_container(pod: Object) -> Mapping[str, Any]:

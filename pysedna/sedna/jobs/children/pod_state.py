@@ -112,11 +112,11 @@ def pod_problem(pod: Object) -> Problem | None:
     return download_problem(pod) or (None if found is None else Problem(*found))
 
 
-def pending_message(pod: Object) -> str:
+def pending_message(pod: Object, *, is_overdue: bool) -> str:
     """Return a sentence that says why a pod has no containers yet, or "" once a kubelet has accepted the pod.
 
     A pod with a `nodeName` in its template bypasses the scheduler. If that node does not exist, no pod condition
-    reports the mistake. The returned message therefore suggests checking the node.
+    reports the mistake. So if the pod `is_overdue`, the message suggests checking the node.
     """
     status = pod.get("status") or {}
     if pod_state(pod) is not PodState.WAITING or status.get("startTime") or pod_problem(pod) is not None:
@@ -124,7 +124,8 @@ def pending_message(pod: Object) -> str:
     node = node_name(pod)
     if not node:
         return f"pod {pod.name} is not scheduled yet"
-    return f"node {node} has not accepted pod {pod.name}: check that the node exists and is ready"
+    advice = ": check that the node exists and is ready" if is_overdue else " yet"
+    return f"node {node} has not accepted pod {pod.name}{advice}"
 
 
 def eviction_message(pod: Object) -> str:
@@ -135,12 +136,15 @@ def eviction_message(pod: Object) -> str:
     return f"node {node_name(pod)} has stopped pod {pod.name}: {detail or 'its containers have vanished'}"
 
 
-def lingering_message(pod: Object) -> str:
-    """Return a message that says why an old pod still blocks new workers, and what to do if it does not go away."""
+def lingering_message(pod: Object, *, is_overdue: bool) -> str:
+    """Return a message that says why an old pod still blocks new workers, and what to do if it does not go away.
+
+    :param is_overdue: the pod is being deleted, and has outlasted its grace period.
+    """
     where = f" on node {node_name(pod)}" if node_name(pod) else ""
     if pod.deletion_timestamp is not None:
         advice = f"kubectl delete pod {pod.name} --force, which discards its logs but does not stop its containers"
-        return f"pod {pod.name} is stopping{where} (if that node is lost: {advice})"
+        return f"pod {pod.name} is stopping{where}" + (f" (if that node is lost: {advice})" if is_overdue else "")
     owner = pod.controller
     left = f"pod {pod.name}"
     if owner is not None and owner.kind == "ReplicaSet":

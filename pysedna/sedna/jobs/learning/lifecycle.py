@@ -28,8 +28,6 @@ from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
     is_active,
-    lingering_message,
-    pending_message,
     pod_problem,
     pod_state,
     restarts,
@@ -98,7 +96,7 @@ class LearnsInRounds(Lifecycle):
         failed, pause = _failed_inference(due, observed, snapshot.now)
         desired = _pods(snapshot, due, manifests[POD], [*failed, *_past_workers(job, workloads, due, observed)])
         missing_pods = any(workload.name not in pods for workload in [*due, *soon])
-        old = old_workers(observed.earlier) if missing_pods else []
+        old = old_workers(observed.earlier, observed) if missing_pods else []
         left = seconds_left(job.conditions, snapshot.now)
         requeue_after = min([wait for wait in (left, pause) if wait is not None and wait > 0], default=None)
         waits = combine([*problems.values(), *old, *desired_children.names_taken(manifests, observed, job)])
@@ -394,14 +392,14 @@ def _worker_problem(snapshot: JobSnapshot) -> Problem | None:
         for pod in pods
         if (blocker := pod_problem(pod)) is not None
     ]
-    waits = [detail for pod in pods if (detail := pending_message(pod))]
+    waits = [detail for pod in pods if (detail := observed.why_pending(pod))]
     for workload in snapshot.to_run:
         if not any(pod_state(pod) in (PodState.RUNNING, PodState.SUCCEEDED) for pod in observed.pods_of(workload, job)):
             blockers += filter(None, [observed.evictions.problem(workload)])
-            waits += map(lingering_message, observed.lost_beside(workload, job))
+            waits += map(observed.why_lingering, observed.lost_beside(workload, job))
     old = _current_pod(snapshot)
     if old is not None and pod_state(old) is PodState.STOPPING:
-        waits.append(lingering_message(old))
+        waits.append(observed.why_lingering(old))
     if old is not None and pod_state(old) is PodState.SUCCEEDED and state(snapshot.job.conditions)[1] in stages.AT_WORK:
         message = f"pod {old.name} has succeeded; the local controller of its node has yet to report the result"
         blockers.append(Problem("WaitingForResult", message))

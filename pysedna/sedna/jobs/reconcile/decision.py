@@ -62,6 +62,7 @@ def decide(stored: JobSnapshot, choice: Choice, lifecycle: Lifecycle) -> Decisio
         choice.requeue_after,
         chosen.replacements.requeue_after,
         chosen.observed.evictions.requeue_after(),
+        chosen.observed.seconds_until_overdue(),
         lost_pods.requeue_after(chosen),
     )
     return Decision(

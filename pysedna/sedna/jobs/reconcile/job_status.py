@@ -25,8 +25,6 @@ from pysedna.sedna.jobs.children.job import Job, Limits, limits_of
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
     is_active,
-    lingering_message,
-    pending_message,
     pod_problem,
     pod_state,
     restarts,
@@ -172,9 +170,13 @@ class Progress:
         self.starting = [workload.name for workload in starting]
         self.blockers = [blocker for pod in current.values() if (blocker := pod_problem(pod)) is not None]
         self.blockers += filter(None, map(observed.evictions.problem, starting))
-        self.waits = [lingering_message(pod) for name, pod in self.pods.items() if states[name] is PodState.STOPPING]
-        self.waits += [lingering_message(pod) for workload in starting for pod in observed.lost_beside(workload, job)]
-        self.waits += [detail for pod in current.values() if (detail := pending_message(pod))]
+        self.waits = [
+            observed.why_lingering(pod) for name, pod in self.pods.items() if states[name] is PodState.STOPPING
+        ]
+        self.waits += [
+            observed.why_lingering(pod) for workload in starting for pod in observed.lost_beside(workload, job)
+        ]
+        self.waits += [detail for pod in current.values() if (detail := observed.why_pending(pod))]
         self.waits += [f"{failure_message(pod)} and is tried again" for pod in tries.past[-1:] if self.missing]
         decisive = {workload.name for workload in self.workloads if workload.worker.must_succeed}
         self.complete = bool(decisive) and decisive <= set(self.succeeded)

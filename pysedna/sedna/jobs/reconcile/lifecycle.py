@@ -142,7 +142,7 @@ class RunsToCompletion(Lifecycle):
         later = set(progress.missing if progress.delay else progress.queued) - progress.pods.keys()
         manifests = {**manifests, POD: {name: pod for name, pod in manifests[POD].items() if name not in later}}
         past = {name: pod for name, pod in observed.of(POD).items() if name not in progress.pods}
-        old = old_workers(observed.earlier) if progress.missing else []
+        old = old_workers(observed.earlier, observed) if progress.missing else []
         pods = desired_children.pods(progress.workloads, manifests[POD], progress.pods, observed, job)
         waits = [wait for wait in (progress.delay if progress.missing else None, progress.left) if wait]
         return Plan(
@@ -200,7 +200,7 @@ class KeepsRunning(Lifecycle):
         planned = manifests[DEPLOYMENT]
         old = [pod for each in workloads if each.name in planned for pod in old_pods(each, observed, job)]
         unserved = no_autoscaling(() if AUTOSCALER in observed.owned else manifests[AUTOSCALER])
-        problem = combine([*waiting, *old_workers(old), *names_taken(manifests, observed, job), unserved])
+        problem = combine([*waiting, *old_workers(old, observed), *names_taken(manifests, observed, job), unserved])
         desired = {
             DEPLOYMENT: desired_children.deployments_of(workloads, planned, observed, job),
             POD: desired_children.pods_of_service(workloads, planned, observed, job),

@@ -16,12 +16,14 @@ from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.download_pods import workload_name_of
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pinning import node_names
-from pysedna.sedna.jobs.children.pod_state import lingering_message, may_run, node_name
+from pysedna.sedna.jobs.children.pod_state import lingering_message, may_run, node_name, pending_message
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import Children, Workload, manifests
 from pysedna.sedna.jobs.reconcile.evictions import Evictions
 from pysedna.sedna.jobs.rollouts.records import Rollout
+
+ACCEPT_SECONDS = 30.0  # how long a reachable kubelet may take to accept a new pod
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +101,23 @@ class Observed:
     def stopping_beside(self, workload: Workload, job: Job[Any]) -> list[Object]:
         """Return the terminating pods, lost or not, that have the worker's type and may still run on its node."""
         return [*self._index(job).stopping_by_place.get((workload.worker.type, workload.node), ())]
+
+    def is_overdue(self, pod: Object) -> bool:
+        """Return whether a reachable kubelet would have accepted a new pod by now."""
+        return self.unaccepted.get(pod.uid, 0.0) >= ACCEPT_SECONDS
+
+    def seconds_until_overdue(self) -> float | None:
+        """Return the seconds until the next pod `is_overdue`, or None if no pod is on its way there."""
+        waits = (ACCEPT_SECONDS - seconds for seconds in self.unaccepted.values())
+        return min((left for left in waits if left > 0), default=None)
+
+    def why_pending(self, pod: Object) -> str:
+        """Return the `pending_message` of a pod, which has advice only if the pod is overdue."""
+        return pending_message(pod, is_overdue=self.is_overdue(pod))
+
+    def why_lingering(self, pod: Object) -> str:
+        """Return the `lingering_message` of a pod, which advises a forced deletion only if the pod is lost."""
+        return lingering_message(pod, is_overdue=any(pod.uid == lost.uid for lost in self.lost))
 
     def _index(self, job: Job[Any]) -> _PodIndex:
         if job.kind not in self._indexes:  # the names of the pods' labels depend on the kind of the job
@@ -223,12 +242,12 @@ def is_for(child: Object, job: Job[Any]) -> bool:
     return owned or job.has_uid(labels.job_of(child.labels, job.kind)[1])
 
 
-def old_workers(pods: Sequence[Object]) -> list[Problem]:
+def old_workers(pods: Sequence[Object], observed: Observed) -> list[Problem]:
     """Return a list with a single Problem. The Problem says that new workers are waiting for `pods` to stop.
 
     The list is empty if `pods` is empty.
     """
-    detail = "; ".join(lingering_message(pod) for pod in pods)
+    detail = "; ".join(map(observed.why_lingering, pods))
     return [Problem(problems.OLD_WORKERS, f"waiting for old workers to stop: {detail}")] if detail else []
 
 

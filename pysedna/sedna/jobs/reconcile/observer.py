@@ -121,7 +121,7 @@ class Observer(Generic[S]):
         own = [pod for pod in of_workers if is_for(pod, job)]
         clock = self._clock.now()
         memory.terminating = _since(memory.terminating, (pod for pod in of_workers if pod.deletion_timestamp), clock)
-        memory.unaccepted = _since(memory.unaccepted, filter(is_unaccepted, pods) if self._sites else (), clock)
+        memory.unaccepted = _since(memory.unaccepted, filter(is_unaccepted, pods), clock)
         memory.evictions = self._count_evictions(job, own, memory.evictions)
         return Observed(
             owned,

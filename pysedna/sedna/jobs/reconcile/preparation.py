@@ -33,14 +33,13 @@ from pysedna.sedna.jobs.children.download_pods import (
 from pysedna.sedna.jobs.children.downloader import uses_node_cache
 from pysedna.sedna.jobs.children.downloads import NO_REQUESTS, SMALL_REQUESTS, download_problem, minimum_requests
 from pysedna.sedna.jobs.children.exclusive import lacks_room
-from pysedna.sedna.jobs.children.pod_state import is_active, is_cut_off, node_name, pending_message
+from pysedna.sedna.jobs.children.pod_state import is_active, is_cut_off, node_name
 from pysedna.sedna.jobs.children.pods import bare_pod
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, REJECTED, Problem, combine
 from pysedna.sedna.jobs.children.references import ResolvedReferences, storage_of
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.workload import Workload, template_of
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
-from pysedna.sedna.jobs.reconcile.worker_health import ACCEPT_SECONDS
 
 RETRY_SECONDS = 60.0  # the wait before a download pod that was rejected or evicted is tried again
 SERVER_RETRY_SECONDS = 10.0  # the wait before a dry run is repeated after an error that says nothing about the pod
@@ -198,8 +197,8 @@ def _step(workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot
         # it is deleted. The deletion event triggers another reconcile, which creates the pod again.
         return _Step(pod, failed, left) if left > 0 else _Step(None, failed)
     if (problem := download_pod_problem(pod) or observed.warnings.get(pod.uid)) is None:
-        is_late = observed.unaccepted.get(pod.uid, 0.0) >= ACCEPT_SECONDS
-        return _Step(pod, Problem(DOWNLOADING, pending_message(pod)) if is_late else downloading, summary=doing)
+        is_late = observed.is_overdue(pod)
+        return _Step(pod, Problem(DOWNLOADING, observed.why_pending(pod)) if is_late else downloading, summary=doing)
     return (
         _Step(pod, problem, summary="the new model cannot be downloaded")
         if download_problem(pod)

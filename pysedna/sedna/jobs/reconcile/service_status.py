@@ -20,9 +20,7 @@ from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
     is_active,
-    lingering_message,
     may_run,
-    pending_message,
     pod_problem,
     pod_state,
 )
@@ -87,14 +85,15 @@ def status(snapshot: JobSnapshot, problem: Problem | None) -> StatusChange:
 def _state(job: Job[Any], workload: Workload, observed: Observed, is_behind: bool) -> _State:
     worker = workload.worker.type
     if workload.kind == POD:  # the worker is a pod without a Deployment, adopted from Sedna's Global Manager
-        return _state_of_pod(job, workload, observed.of(POD)[workload.name])
+        return _state_of_pod(job, workload, observed.of(POD)[workload.name], observed)
     found, pods = observed.of(DEPLOYMENT).get(workload.name), observed.pods_of(workload, job)
     adopted = [pod for pod in observed.adopted_pods(workload, job) if pod_state(pod) is PodState.RUNNING]
     old_worker_serves = adopted or (is_behind and found is not None and deployments.is_available(found))
     waits = [f"the old {worker} {STILL_SERVES}"] if old_worker_serves else []
     if found is None:
         return _State(worker, waits=waits)
-    waits += _waits(found, [*{pod.uid: pod for pod in (*pods, *observed.stopping_beside(workload, job))}.values()])
+    by_uid = {pod.uid: pod for pod in (*pods, *observed.stopping_beside(workload, job))}
+    waits += _waits(found, [*by_uid.values()], observed)
     if found.deletion_timestamp is not None:
         return _State(worker, waits=waits)
     digest = deployments.template_hash(found, job.kind)
@@ -113,21 +112,21 @@ def _state(job: Job[Any], workload: Workload, observed: Observed, is_behind: boo
     return _State(worker, is_current and is_available and not blockers, waits, combine(blockers))
 
 
-def _state_of_pod(job: Job[Any], workload: Workload, pod: Object) -> _State:
-    blocker, wait = pod_problem(pod), pending_message(pod)
+def _state_of_pod(job: Job[Any], workload: Workload, pod: Object, observed: Observed) -> _State:
+    blocker, wait = pod_problem(pod), observed.why_pending(pod)
     is_current = labels.spec_hash_of(pod, job.kind) == workload.spec_hash
     runs = pod_state(pod) is PodState.RUNNING and is_current
     blocker = blocker and replace(blocker, is_outdated=not is_current)
     return _State(workload.worker.type, runs and blocker is None, [wait] if wait else [], blocker)
 
 
-def _waits(found: Object, pods: Sequence[Object]) -> list[str]:
+def _waits(found: Object, pods: Sequence[Object], observed: Observed) -> list[str]:
     """Return messages that say what an unavailable worker is waiting for, as far as that is known."""
     if deployments.replicas(found) == 0 and not deployments.is_held(found):
         return [f"Deployment {found.name} is scaled to 0"]
-    waits = [detail for pod in pods if (detail := pending_message(pod))]
+    waits = [detail for pod in pods if (detail := observed.why_pending(pod))]
     if found.deletion_timestamp is not None or deployments.is_recreated(found):
-        waits += [lingering_message(pod) for pod in pods if pod_state(pod) is PodState.STOPPING and may_run(pod)]
+        waits += [observed.why_lingering(pod) for pod in pods if pod_state(pod) is PodState.STOPPING and may_run(pod)]
     if not waits and (found.get("status") or {}).get("replicas", 0) > deployments.replicas(found):
         waits.append(f"Deployment {found.name}: {readiness(found).message}")
     return waits

@@ -24,17 +24,14 @@ from pysedna.sedna.jobs.children.pod_state import (
     is_ready,
     may_run,
     node_name,
-    pending_message,
     pod_problem,
     pod_state,
     restarts,
 )
 from pysedna.sedna.jobs.children.workload import Workload
-from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
+from pysedna.sedna.jobs.reconcile.observed import ACCEPT_SECONDS, JobSnapshot, Observed
 from pysedna.sedna.jobs.rollouts.records import Pods, State
 from pysedna.sedna.jobs.rollouts.site import Health, Startup
-
-ACCEPT_SECONDS = 30.0  # how long a reachable kubelet may take to accept a new pod
 
 
 def live_hash(workload: Workload, snapshot: JobSnapshot) -> str | None:
@@ -71,7 +68,7 @@ def health(workload: Workload, snapshot: JobSnapshot, spec_hash: str | None, *, 
     elif cause := _error(replace(workload, spec_hash=spec_hash or ""), own, snapshot):
         startup = "error"
     else:
-        cause = next(filter(None, map(_wait, active)), "")
+        cause = next(filter(None, (_wait(pod, observed) for pod in active)), "")
         stops_first = deployment is None or deployments.is_recreated(deployment)
         old = [*pods, *observed.earlier, *observed.stopping_beside(workload, snapshot.job)]
         startup = "behind old pods" if not active and stops_first and any(map(may_run, old)) else startup
@@ -89,12 +86,6 @@ def health(workload: Workload, snapshot: JobSnapshot, spec_hash: str | None, *, 
     leaves = state == "Offline" and workload.node not in nodes
     is_vacant = leaves or (state == "Paused" and not pods)
     return Health(state, startup, cause, summary, is_vacant, min(map(restarts, filter(is_active, pods)), default=0))
-
-
-def requeue_after(snapshot: JobSnapshot) -> float | None:
-    """Return the seconds until a node counts as offline for not accepting a pod, or None if no pod waits for that."""
-    waits = (ACCEPT_SECONDS - seconds for seconds in snapshot.observed.unaccepted.values())
-    return min((left for left in waits if left > 0), default=None)
 
 
 def _error(workload: Workload, pods: Sequence[Object], snapshot: JobSnapshot) -> str:
@@ -115,12 +106,12 @@ def _error(workload: Workload, pods: Sequence[Object], snapshot: JobSnapshot) ->
     return next((problem.message for problem in problems if problem is not None), "")
 
 
-def _wait(pod: Object) -> str:
+def _wait(pod: Object, observed: Observed) -> str:
     if (problem := pod_problem(pod)) is not None:
         return problem.message
     if pod_state(pod) is PodState.RUNNING:
         return "" if is_ready(pod) else f"pod {pod.name} runs, but is not ready"
-    return pending_message(pod) or f"the containers of pod {pod.name} have not started"
+    return observed.why_pending(pod) or f"the containers of pod {pod.name} have not started"
 
 
 def _is_idle(deployment: Object) -> bool:
