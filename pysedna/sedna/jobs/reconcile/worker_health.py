@@ -84,8 +84,15 @@ def health(workload: Workload, snapshot: JobSnapshot, spec_hash: str | None, *, 
     summary = Pods(uids=uids, restarts=sum(map(restarts, active)), are_ready=all(map(is_ready, active)))
     nodes = {node for pod in (*pods, *observed.lost_of(workload, snapshot.job)) for node in node_names(pod)}
     leaves = state == "Offline" and workload.node not in nodes
-    is_vacant = leaves or (state == "Paused" and not pods)
-    return Health(state, startup, cause, summary, is_vacant, min(map(restarts, filter(is_active, pods)), default=0))
+    return Health(
+        state,
+        startup,
+        cause,
+        summary,
+        is_vacant=leaves or (state == "Paused" and not pods),
+        restarts=min(map(restarts, filter(is_active, pods)), default=0),
+        is_running=any(pod_state(pod) is PodState.RUNNING for pod in active),
+    )
 
 
 def _error(workload: Workload, pods: Sequence[Object], snapshot: JobSnapshot) -> str:

@@ -1,8 +1,9 @@
 """Decides which template one worker runs: when it is replaced, and when it goes back. Does no I/O.
 
-A worker without a readiness probe is ready for a moment in each turn of a crash loop. So a worker is *healthy* only
-when it has stayed ready for `Timing.min_ready`. The one exception is the first template of a site, which is trusted
-as soon as it is ready, because there is nothing better to go back to.
+A worker without a readiness probe is ready for a moment in each turn of a crash loop. So a new template, and a
+worker that has failed, are *healthy* only when the worker has stayed ready for `Timing.min_ready`. A pod that was
+merely deleted has not failed. The one exception is the first template of a site, which is trusted as soon as it is
+ready, because there is nothing better to go back to.
 
 Every replacement of a serving worker needs a place in a wave of the worker's Model (see `waves`), and only a healthy
 worker gets a place. The site keeps that place, and the template that last worked, until it is settled again:
@@ -94,6 +95,7 @@ class Health(NamedTuple):
     :param cause: why these pods are not ready, as far as that is known.
     :param is_vacant: a replacement would stop nothing, because the worker is scaled to 0 or leaves an offline node.
     :param restarts: the restarts of the site's steadiest pod. They reveal a crash between two reconciles.
+    :param is_running: the containers of one of `pods` have been started, whether or not they are ready.
     """
 
     state: State
@@ -102,6 +104,7 @@ class Health(NamedTuple):
     pods: Pods = Pods()
     is_vacant: bool = False
     restarts: int = 0
+    is_running: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,7 +157,9 @@ def judge(site: Site, facts: Facts, now: float) -> Site:
             site = _judge_trial(site, trial, facts, now)
         case GoingBack() as rollback:
             site = _judge_rollback(site, rollback, facts, now)
-    has_passed = (isinstance(site.stage, Settled) and site.is_healthy) or _runs_first_template(site, facts)
+    has_passed = (isinstance(site.stage, Settled) and site.is_healthy) or (
+        _is_first(site) and site.target == facts.live
+    )
     if has_passed and facts.health.startup == "ready" and facts.can_save and facts.live is not None:
         site = replace(site, good=Revision(spec_hash=facts.live, version=site.version))
     if site.failure is not None and not _still_matters(site.failure, site, facts):
@@ -268,7 +273,7 @@ def read_timing(*annotations: Mapping[str, str]) -> Timing | Problem:
 def _begin(site: Site, revision: Revision, ticket: Ticket | None, *, is_first: bool = False) -> Site:
     trial = OnTrial(spec_hash=revision.spec_hash, ticket=ticket, is_first=is_first, is_repair=site.outage is not None)
     # An edit may repair a first template that crashes, before the verdict on that template is due.
-    good = None if site.state == "Failing" and isinstance(site.stage, OnTrial) and site.stage.is_first else site.good
+    good = None if site.state == "Failing" and _is_first(site) else site.good
     return replace(site, version=revision.version, stage=trial, good=good)
 
 
@@ -297,8 +302,8 @@ def _notice_template(site: Site, facts: Facts) -> Site:
     return _begin(site, Revision(spec_hash=live, version=version), held, is_first=site.good is site.failure is None)
 
 
-def _runs_first_template(site: Site, facts: Facts) -> bool:
-    return isinstance(site.stage, OnTrial) and site.stage.is_first and site.target == facts.live
+def _is_first(site: Site) -> bool:
+    return isinstance(site.stage, OnTrial) and site.stage.is_first
 
 
 def _judge_trial(site: Site, trial: OnTrial, facts: Facts, now: float) -> Site:
@@ -418,14 +423,17 @@ def _outage(site: Site, facts: Facts, now: float) -> Outage | None:
         return None
     if health.state == "Serving":
         has_restarted = health.restarts > site.restarts
-        if (site.outage is None and not has_restarted) or (_runs_first_template(site, facts) and not health.restarts):
-            return None
         ready = now if before.ready is None or has_restarted else min(before.ready, now)
-        return replace(before, spec_hash="", ready=ready) if now < ready + facts.timing.min_ready else None
+        if not (before.has_failed or has_restarted) or now >= ready + facts.timing.min_ready:
+            return None
+        return replace(before, spec_hash="", has_failed=True, ready=ready)
+    is_lasting = before.is_lasting or now >= before.since + _restart_seconds(facts)
+    has_become_unready = site.state == "Serving" and health.is_running
     return Outage(
         since=min(before.since, now),
         spec_hash=before.spec_hash or ("" if _lacks_model(site, facts) else facts.latest.spec_hash),
-        is_lasting=before.is_lasting or now >= before.since + _restart_seconds(facts),
+        is_lasting=is_lasting,
+        has_failed=before.has_failed or health.state == "Failing" or has_become_unready or is_lasting,
     )
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from pysedna.sedna.jobs.rollouts.site import MIN_READY
 from tests.sedna.jobs import make, world
-from tests.sedna.jobs.rollouts.fleet import Fleet, crash, models
+from tests.sedna.jobs.rollouts.fleet import Fleet, crash, models, set_ready
 
 TRACKING = (world.SEDNA, "ObjectTrackingService")
 
@@ -111,6 +111,22 @@ def test_a_rollout_waits_for_a_site_that_has_restarted_once() -> None:
     assert (models(fleet), fleet.rollout()) == (["v1", "v2"], "1/2 Running")
     assert "stayed ready for 60 s" in fleet.site(0)["message"]
     fleet.until(lambda: models(fleet) == ["v2", "v2"], 15)
+
+
+@pytest.mark.parametrize(("event", "served"), [("deleted", "v2"), ("unready", "v1")])
+def test_an_edit_waits_for_a_worker_that_was_unready_but_not_for_a_deleted_pod(event: str, served: str) -> None:
+    fleet = Fleet(1)
+    if event == "deleted":
+        fleet.cluster.delete(world.POD, fleet.workers()["edge-0"]["metadata"]["name"])
+    else:
+        set_ready(fleet, 0, pod=False, containers=False)
+    fleet.manager.pull_all()
+    fleet.manager.run_due(within=1)
+    set_ready(fleet, 0, pod=True, containers=True)
+    fleet.pass_time(2)
+    fleet.ship("v2")
+    fleet.pass_time(5)
+    assert models(fleet) == [served]
 
 
 def test_a_retry_right_after_the_rollback_stops_no_second_site(fleet: Fleet) -> None:
