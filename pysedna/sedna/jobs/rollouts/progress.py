@@ -12,13 +12,12 @@ from typing import Literal
 
 from informers import ObjectKey
 from informers.support import redact_url
-from pysedna.sedna.jobs.rollouts.records import Halt, Rollout, Site
+from pysedna.sedna.jobs.rollouts.records import Awaited, Halt, Rollout, Site
 from pysedna.sedna.jobs.rollouts.waves import (
     RESUME,
     Resume,
     Sites,
     is_complete,
-    is_prepared,
     is_unready,
     is_updated,
     is_waiting,
@@ -39,8 +38,8 @@ class Progress:
     :param waiting: the sites that serve, and have yet to be replaced.
     :param left_out: the sites that are offline, paused, skipped, starting or broken.
     :param serving: how many sites of all groups have a ready worker.
-    :param unready: the updated sites that count against the limit, because they are not ready.
-    :param waits_for_unready: these sites leave no place for the sites that are prepared.
+    :param unready: the updated sites that count against the limit, because they are not healthy.
+    :param waits_for_unready: these sites leave no place for the sites that are prepared, and some of them are down.
     """
 
     model: ObjectKey
@@ -63,14 +62,28 @@ class Progress:
         return len(self.updated) + len(self.replacing) + len(self.waiting) + len(self.left_out)
 
     @property
+    def is_mostly_down(self) -> bool:
+        """Whether more sites are down after their update than are up."""
+        everyone = (*self.updated, *self.replacing, *self.waiting, *self.left_out)
+        return sum(not site.is_up for site in self.unready) > sum(site.is_up for site in everyone)
+
+    @property
     def stuck(self) -> list[Site]:
         """The sites that went offline or were paused during their replacement, and keep their places in the wave."""
-        return [site for site in self.replacing if site.state in ("Offline", "Paused") and site.ticket is not None]
+        return [site for site in self.replacing if site.is_stuck]
 
     @property
     def unprepared(self) -> list[Site]:
         """The waiting sites whose download pods fail. `Site.obstacle` says why."""
         return [site for site in self.waiting if site.obstacle]
+
+    @property
+    def left_out_by_reason(self) -> dict[str, list[Site]]:
+        """The sites that are `left_out`, by a word such as "offline"."""
+        groups: dict[str, list[Site]] = {}
+        for site in self.left_out:
+            groups.setdefault("skipped" if site.name in self.skipped else _condition_of(site), []).append(site)
+        return dict(sorted(groups.items()))
 
     def command(self, skip: str | None = None) -> list[str]:
         """Return the command that resumes the rollout, without the skipped sites and without the site `skip`."""
@@ -94,7 +107,8 @@ class Progress:
     @property
     def unready_message(self) -> str:
         """Which sites are `unready`, and the command to go on if the rollout has to wait for them."""
-        message = f"updated, but not ready: {_names(self.unready)}"
+        are_ready = any(site.state == "Serving" for site in self.unready)
+        message = f"updated, but not ready{' for long enough' * are_ready}: {_names(self.unready)}"
         if not self.waits_for_unready:
             return message
         name = self.unready[0].name
@@ -116,11 +130,11 @@ class Progress:
         for site in self.unprepared[:1]:
             parts.append(f"waiting for {_names(self.unprepared)}: {site.obstacle}")
             parts += [f"skip the site with `{shlex.join(self.command(site.name))}`"] if self.updated else []
-        others = [site for site in self.left_out if site.name not in self.skipped]
-        if back := [site for site in others if site.is_rolled_back]:
-            parts.append(f"rolled back: {_names(back)}")
-        if absent := [site for site in others if not site.is_rolled_back]:
-            parts.append(f"offline, paused or broken: {_names(absent)}")
+        if downloading := [site for site in self.waiting if isinstance(site.download, Awaited | None)]:
+            parts.append(f"not downloaded yet: {_names(downloading)}")
+        if recovering := [site for site in self.waiting if not site.is_healthy]:
+            parts.append(f"not ready for long enough to get a place: {_names(recovering)}")
+        parts += [f"{word}: {_names(sites)}" for word, sites in self.left_out_by_reason.items() if word != "skipped"]
         if skipped := [site for site in (*self.left_out, *self.updated) if site.name in self.skipped]:
             include = shlex.join(replace(self, skipped=()).command())
             parts.append(f"skipped: {_names(skipped)}; include these sites again with `{include}`")
@@ -139,7 +153,6 @@ def progress_of(model: ObjectKey, rollout: Rollout, sites: Sites) -> Progress:
             went_back = site.failure is not None and site.failure.suspect == "service"
             (updated if is_updated(site, rollout) and not went_back else left_out).append(site)
     unready = [site for site in updated if is_unready(site, rollout)]
-    is_idle = rollout.halt is None and not replacing and any(is_prepared(site, rollout) for site in waiting)
     phase: Phase = "Halted" if rollout.halt is not None else "Complete" if is_complete(rollout, sites) else "Running"
     last_good_url = "" if rollout.previous is None else redact_url(rollout.previous.url)
     return Progress(
@@ -152,8 +165,17 @@ def progress_of(model: ObjectKey, rollout: Rollout, sites: Sites) -> Progress:
         *groups,
         serving=sum(site.state == "Serving" for site in sites.values()),
         unready=unready,
-        waits_for_unready=is_idle and bool(unready),
+        waits_for_unready=bool(rollout.blocker) and not replacing and not all(site.is_up for site in unready),
     )
+
+
+def _condition_of(site: Site) -> str:
+    """Return a word for a site that is left out. The word stays the same during the turns of a crash loop."""
+    if site.is_rolled_back:
+        return "rolled back"
+    if site.state in ("Offline", "Paused"):
+        return site.state.lower()
+    return "failing" if site.state == "Failing" or (site.outage and site.outage.has_failed) else "starting"
 
 
 def _names(sites: Sequence[Site]) -> str:
