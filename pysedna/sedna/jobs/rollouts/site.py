@@ -299,7 +299,8 @@ def _notice_template(site: Site, facts: Facts) -> Site:
     if is_endless or (judged is not None and judged.spec_hash == live):
         return replace(site, version=version)
     held = None if _new_ticket(site, facts) else facts.ticket  # the rollout still counts this place as taken
-    return _begin(site, Revision(spec_hash=live, version=version), held, is_first=site.good is site.failure is None)
+    is_first = site.good is None and site.failure is None
+    return _begin(site, Revision(spec_hash=live, version=version), held, is_first=is_first)
 
 
 def _is_first(site: Site) -> bool:
