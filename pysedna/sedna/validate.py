@@ -187,7 +187,10 @@ def _controller_problems(obj: Json, kind: JobKind[Any]) -> FieldErrors:
     if isinstance(job, Problem):
         yield "spec", job.message
         return
-    workers = kind.workers(job, JobOptions())
+    workers = kind.workers_of(job, JobOptions())
+    if isinstance(workers, Problem):
+        yield "spec", workers.message
+        return
     problem = check_size(workers, ResolvedReferences()) or kind.check(job)
     problem = problem or check(job, workloads_of(job, workers, kind.lifecycle.workload_kind))
     if problem is not None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import importlib
 import tomllib
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -98,3 +100,24 @@ def test_a_changed_variable_replaces_a_worker_unless_it_is_excluded(
         return workloads_of(make.federated_job(), [worker], kind)[0].spec_hash
 
     assert (hash_with("a") != hash_with("b")) is is_replaced
+
+
+@pytest.mark.parametrize("mistake", [{"environment": {"PART": 1}}, {"replace_on": {"parts": {1, 2}}}], ids=str)
+def test_an_error_in_the_list_of_workers_is_shown_in_the_status_and_stops_no_worker(mistake: dict[str, Any]) -> None:
+    def fails_after_an_edit(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Worker]:
+        return [replace(worker, **mistake) if job.generation > 1 else worker for worker in workers(job, options)]
+
+    kind = JobKind(
+        name=world.FL[1], spec=FederatedLearningJobSpec, lifecycle=RunsToCompletion(), workers=fails_after_an_edit
+    )
+    cluster = world.Cluster()
+    manager = world.HandManager(cluster, [partial(add_job_controller, kind=kind)], recorder=FakeRecorder())
+    cluster.create(make.model("model"))
+    cluster.create({**make.federated_manifest(), "metadata": {"name": "defects", "namespace": "ns"}})
+    world.settle(cluster, manager)
+    (pod,) = cluster.all(world.POD)
+    cluster.patch(world.FL, "defects", {"spec": {"trainingWorkers": []}})
+    world.settle(cluster, manager)
+    status = cluster.find(world.FL, "defects")["status"]
+    assert (status["reason"], next(iter(mistake)) in status["message"]) == ("InvalidSpec", True)
+    assert cluster.all(world.POD) == [pod]

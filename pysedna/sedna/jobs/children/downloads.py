@@ -20,8 +20,8 @@ from informers.support import redact_url
 from pysedna.sedna.jobs.children.downloader import CacheUser, failure_of, runs_downloader, with_settings
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, Problem
 
-# Sedna's init container, which a pod has if Sedna's Global Manager or an earlier version of this manager has created
-# the pod. The arguments of that container are pairs of a URL and a directory.
+# Sedna's init container, which a pod has if Sedna's Global Manager has created the pod.
+# The arguments of that container are pairs of a URL and a directory.
 _INITIALIZER = "storage-initializer"
 _NOBODY = 65532  # the user ID that our other images run as
 _INHERITED = ("runAsUser", "runAsGroup", "runAsNonRoot", "seccompProfile", "appArmorProfile", "seLinuxOptions")

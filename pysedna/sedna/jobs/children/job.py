@@ -1,6 +1,6 @@
 """A job as its controller sees it: the stored object, the decoded spec with its limits, and the undecoded status.
 
-The status is not decoded, because other writers (local controllers, older managers) might put anything there.
+The status is not decoded, because other writers (local controllers, Sedna's manager) might put anything there.
 """
 
 from __future__ import annotations

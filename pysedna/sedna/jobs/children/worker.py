@@ -12,6 +12,7 @@ from typing import Any, Literal
 
 from informers.support import checked
 from pysedna.sedna.api import HorizontalPodAutoscaling
+from pysedna.sedna.jobs.children.labels import spec_hash
 
 
 @checked
@@ -54,7 +55,7 @@ class Worker:
         worker replaces the pods of all workers.
     :param must_succeed: the job is complete when all workers that have this flag have succeeded.
     :param adoptable: whether to keep this worker's existing pod if Sedna's Global Manager has started that pod.
-    :param replace_on: the values, by name, whose change replaces the worker, in addition to the template and the
+    :param replace_on: the JSON values, by name, whose change replaces the worker, in addition to the template and the
         inputs. With None, these are all variables of `environment`. If a variable depends on anything but the job's
         spec, list only the other values here. Sedna's own kinds do that, so that a new version or option of the manager
         restarts no worker.
@@ -62,6 +63,7 @@ class Worker:
         unreachable, a new pod uses the node's earlier download only if that download had the same edition.
     :param deployed: the time at which a learning job deployed the model that this worker serves.
     :param autoscaling: the limits of a HorizontalPodAutoscaler for the worker's Deployment.
+    :raises TypeError: `replace_on` has a value that is not JSON data.
     """
 
     type: str
@@ -81,6 +83,13 @@ class Worker:
     edition: str = ""
     deployed: str | None = None
     autoscaling: HorizontalPodAutoscaling | None = None
+
+    def __post_init__(self) -> None:
+        try:
+            if self.replace_on:
+                spec_hash(self.replace_on)
+        except TypeError as error:
+            raise TypeError(f"replace_on: expected only strings, numbers, lists and dicts ({error})") from None
 
     @property
     def serves(self) -> bool:

@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from informers import GroupVersionKind
+from informers.redaction import redact
 from informers.support import checked
 from pysedna.sedna.api.common import API_VERSION, Base
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children.downloader import DOWNLOADER_IMAGE
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle
 
 S = TypeVar("S", bound=Base)
+_log = logging.getLogger(__name__)
 
 
 @checked
@@ -54,7 +57,7 @@ class JobKind(Generic[S]):
     :param spec: the type into which the spec of a job is decoded.
     :param lifecycle: how the workers run: to completion (`RunsToCompletion`) or forever (`KeepsRunning`).
     :param workers: a function that lists the workers of a job. It is called once per reconcile, even if `check` rejects
-        the spec.
+        the spec. The function must do no I/O. If it raises, the job reports the error and keeps its workers.
     :param check: a function that returns what is wrong with a job, or None. It runs in addition to the checks that all
         kinds share.
     """
@@ -70,3 +73,15 @@ class JobKind(Generic[S]):
     def resource(self) -> GroupVersionKind:
         """API version and kind."""
         return GroupVersionKind(self.api_version, self.name)
+
+    def workers_of(self, job: Job[S], options: JobOptions) -> Sequence[Worker] | Problem:
+        """Return the workers of a job, or a Problem if the function `workers` raises.
+
+        :param job: a job of this kind.
+        :param options: the settings of the manager.
+        """
+        try:
+            return self.workers(job, options)
+        except Exception as error:  # noqa: BLE001 - a plug-in may raise anything
+            _log.debug("cannot list the workers of %s %s", self.name, job.object.key, exc_info=True)
+            return Problem(INVALID_SPEC, redact(f"cannot list the workers: {type(error).__name__}: {error}"))

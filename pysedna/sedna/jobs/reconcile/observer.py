@@ -54,12 +54,14 @@ class Observer(Generic[S]):
         self._by_job, self._sites, self._recorder, self._clock = by_job, sites, recorder, clock
 
     def observe(self, seen: Object, now: str, memory: JobMemory, context: Context) -> JobSnapshot | Problem:
-        """Return what is known about a job, or a Problem if the job cannot be decoded or is too large to expand."""
+        """Return what is known about a job, or a Problem if the job cannot be decoded or expanded into workers."""
         job = read_job(seen, self._kind.spec)
         if isinstance(job, Problem):
             return job
         job = self._with_past(job, context)
-        options, workers = self._options, self._kind.workers(job, self._options)
+        options, workers = self._options, self._kind.workers_of(job, self._options)
+        if isinstance(workers, Problem):
+            return workers
         observed = self._objects(job, workers, now, memory, context)
         if self._sites is not None:
             observed = self._sites.observe(observed, job.object, (worker.model for worker in workers), context)

@@ -45,9 +45,8 @@ def watches_of(kind: JobKind[Any], options: JobOptions, owns: Sequence[Owns] = (
 
     def names(obj: Object) -> list[str]:
         job = read_job(obj, kind.spec)
-        if isinstance(job, Problem):
+        if isinstance(job, Problem) or isinstance(workers := kind.workers_of(job, options), Problem):
             return []
-        workers = kind.workers(job, options)
         named = [*references(inputs_of(workers)), *child_names(job, workers, kind.lifecycle.workload_kind)]
         return [name for _, name in named]
 
