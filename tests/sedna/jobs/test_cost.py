@@ -128,3 +128,20 @@ def test_the_caches_of_a_manager_are_freed_with_the_manager(kind: ModuleType) ->
     del manager
     gc.collect()
     assert not caches
+
+
+@pytest.mark.parametrize("edited", ["Model", "services"])
+def test_a_good_rollout_costs_at_most_25_requests_per_site_and_none_afterwards(edited: str) -> None:
+    sites, requests = 8, list[str]()
+    fleet = Fleet(sites)
+    fleet.manager.fault = lambda verb, kind, key: requests.append(verb)
+    if edited == "Model":
+        fleet.ship("v2")
+    else:
+        for index in range(sites):
+            fleet.edit_site(index, image="worker:2")
+    fleet.pass_time(100)
+    assert (fleet.rollout(), sites < len(requests) <= 25 * sites) == ("8/8 Complete", True), len(requests)
+    requests.clear()
+    fleet.pass_time(3600)
+    assert not requests
