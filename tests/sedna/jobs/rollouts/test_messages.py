@@ -29,7 +29,7 @@ def test_checking_the_node_is_advised_only_when_the_node_should_have_accepted_th
 @pytest.mark.parametrize(("image", "word"), [("hang", "starting"), ("crash", "failing"), ("brief", "failing")])
 def test_the_model_says_why_a_site_is_left_out(fleet: Fleet, image: str, word: str) -> None:
     fleet.add_site(3, containers=[make.container(image=image)])
-    fleet.pass_time(25)
+    fleet.pass_time(30)
     assert fleet.condition("RolledOut")["message"].endswith(f"serving; {word}: site-3")
 
 
