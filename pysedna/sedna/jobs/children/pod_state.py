@@ -144,7 +144,9 @@ def lingering_message(pod: Object, *, is_overdue: bool) -> str:
     where = f" on node {node_name(pod)}" if node_name(pod) else ""
     if pod.deletion_timestamp is not None:
         advice = f"kubectl delete pod {pod.name} --force, which discards its logs but does not stop its containers"
-        return f"pod {pod.name} is stopping{where}" + (f" (if that node is lost: {advice})" if is_overdue else "")
+        # A kubelet sets the grace period to 0 when it removes a stopped pod. Force would change nothing then.
+        can_force = is_overdue and pod.metadata.get("deletionGracePeriodSeconds") != 0
+        return f"pod {pod.name} is stopping{where}" + (f" (if that node is lost: {advice})" if can_force else "")
     owner = pod.controller
     left = f"pod {pod.name}"
     if owner is not None and owner.kind == "ReplicaSet":
