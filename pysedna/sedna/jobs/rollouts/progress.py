@@ -34,8 +34,8 @@ class Progress:
     :param skipped: the names of the sites that a user has skipped.
     :param last_good_url: the redacted URL of the last good version before the current version, or "".
     :param updated: the sites that are up to date, whether or not they serve at the moment.
-    :param replacing: the sites that have a ticket. They are being replaced, or are going back.
-    :param waiting: the sites that serve, and have yet to be replaced.
+    :param replacing: the sites that have a ticket, and the sites whose repair has come up and is on trial.
+    :param waiting: the sites that serve or restart, and have yet to be replaced.
     :param left_out: the sites that are offline, paused, skipped, starting or broken.
     :param serving: how many sites of all groups have a ready worker.
     :param unready: the updated sites that count against the limit, because they are not healthy.
@@ -135,6 +135,9 @@ class Progress:
         if recovering := [site for site in self.waiting if not site.is_healthy]:
             parts.append(f"not ready for long enough to get a place: {_names(recovering)}")
         parts += [f"{word}: {_names(sites)}" for word, sites in self.left_out_by_reason.items() if word != "skipped"]
+        if down := [site for site in self.left_out if _is_back_in_vain(site) and site.name not in self.skipped]:
+            retry = f"to try the edit again before they are healthy, run `{shlex.join(self.command())}`"
+            parts.append(f"back on their old templates: {_names(down)}; {retry}")
         if skipped := [site for site in (*self.left_out, *self.updated) if site.name in self.skipped]:
             include = shlex.join(replace(self, skipped=()).command())
             parts.append(f"skipped: {_names(skipped)}; include these sites again with `{include}`")
@@ -145,7 +148,9 @@ def progress_of(model: ObjectKey, rollout: Rollout, sites: Sites) -> Progress:
     """Return the progress of a Model's rollout."""
     updated, replacing, waiting, left_out = groups = list[Site](), list[Site](), list[Site](), list[Site]()
     for name, site in sorted(sites.items()):
-        if name in rollout.tickets:
+        if name in rollout.tickets or (
+            site.is_proving and site.state == "Serving" and site.name not in rollout.skipped
+        ):
             replacing.append(site)
         elif is_waiting(site, rollout):
             waiting.append(site)
@@ -169,12 +174,19 @@ def progress_of(model: ObjectKey, rollout: Rollout, sites: Sites) -> Progress:
     )
 
 
+def _is_back_in_vain(site: Site) -> bool:
+    has_gone_back = site.failure is not None and site.good is not None and site.target is None
+    return has_gone_back and site.outage is not None and site.outage.is_lasting
+
+
 def _condition_of(site: Site) -> str:
-    """Return a word for a site that is left out. The word stays the same during the turns of a crash loop."""
+    """Return why a site is left out."""
     if site.is_rolled_back:
         return "rolled back"
     if site.state in ("Offline", "Paused"):
         return site.state.lower()
+    if site.state == "Serving" and site.outage is not None:
+        return "not ready for long enough"
     return "failing" if site.state == "Failing" or (site.outage and site.outage.has_failed) else "starting"
 
 

@@ -23,8 +23,8 @@ GoingBack  the worker is ready, or fails                                        
 field      is set when                                   is cleared when
 =========  ============================================  ==================================================
 `outage`   the worker is not ready, or has restarted     the worker is healthy, offline or paused
-`good`     the site is settled and healthy, or the       the first template fails its trial, or the saved
-           first template is ready                       template may no longer be used
+`good`     the site is settled and healthy, or the       the first template fails before it has passed its
+           first template is ready                       trial, or the saved template is forbidden
 `failure`  a trial fails, or the site is skipped during  a trial is passed, the failed template is healthy
            a trial                                       after all, or that template is no longer desired
 =========  ============================================  ==================================================
@@ -151,17 +151,16 @@ class Facts:
 def judge(site: Site, facts: Facts, now: float) -> Site:
     """Return the site with the worker's state, and in its next stage if a verdict is due."""
     site = _notice_template(site, facts)
-    site = replace(site, state=facts.health.state, restarts=facts.health.restarts, outage=_outage(site, facts, now))
+    if (state := facts.health.state) in ("Offline", "Paused"):
+        site = _absent(site, state)
+    else:
+        site = replace(site, state=state, restarts=facts.health.restarts, outage=_outage(site, facts, now))
     match site.stage:
         case OnTrial() as trial:
             site = _judge_trial(site, trial, facts, now)
         case GoingBack() as rollback:
             site = _judge_rollback(site, rollback, facts, now)
-    has_passed = (isinstance(site.stage, Settled) and site.is_healthy) or (
-        _is_first(site) and site.target == facts.live
-    )
-    if has_passed and facts.health.startup == "ready" and facts.can_save and facts.live is not None:
-        site = replace(site, good=Revision(spec_hash=facts.live, version=site.version))
+    site = _update_good(site, facts)
     if site.failure is not None and not _still_matters(site.failure, site, facts):
         site = replace(site, failure=None)
     expires = site.download.expires if isinstance(site.download, Fetched) else None
@@ -236,15 +235,15 @@ def answer(site: Site, ticket: Ticket | None) -> Site:
 def pause(site: Site, ticket: Ticket | None) -> Site:
     """Return the record of a site whose job is paused or invalid, so that the manager cannot change the worker."""
     stage = site.stage if isinstance(site.stage, Settled) else _without_times(site.stage)
-    return replace(answer(site, ticket), state="Paused", outage=None, stage=stage)
+    return replace(_absent(answer(site, ticket), "Paused"), stage=stage)
 
 
 def seconds_left(site: Site, facts: Facts, now: float) -> float | None:
     """Return the seconds until `judge` or `proceed` may decide otherwise even though nothing has changed."""
     ends = [site.download.since + facts.timing.deadline] if isinstance(site.download, Repeating) else []
     match site.outage:
-        case Outage(ready=None, since=since) if site.good is not None:
-            ends.append(since + _restart_seconds(facts))
+        case Outage(ready=None) as outage if site.good is not None:
+            ends.append(_lasting_from(outage, facts))
         case Outage(ready=float(ready)) if isinstance(site.stage, Settled):  # otherwise it ends with the stage
             ends.append(ready + facts.timing.min_ready)
     match site.stage:
@@ -272,9 +271,7 @@ def read_timing(*annotations: Mapping[str, str]) -> Timing | Problem:
 
 def _begin(site: Site, revision: Revision, ticket: Ticket | None, *, is_first: bool = False) -> Site:
     trial = OnTrial(spec_hash=revision.spec_hash, ticket=ticket, is_first=is_first, is_repair=site.outage is not None)
-    # An edit may repair a first template that crashes, before the verdict on that template is due.
-    good = None if site.state == "Failing" and _is_first(site) else site.good
-    return replace(site, version=revision.version, stage=trial, good=good)
+    return replace(site, version=revision.version, stage=trial)
 
 
 def _go_back(site: Site) -> Site:
@@ -303,8 +300,22 @@ def _notice_template(site: Site, facts: Facts) -> Site:
     return _begin(site, Revision(spec_hash=live, version=version), held, is_first=is_first)
 
 
-def _is_first(site: Site) -> bool:
-    return isinstance(site.stage, OnTrial) and site.stage.is_first
+def _update_good(site: Site, facts: Facts) -> Site:
+    """Return the site with the live template as its last good template, or without a first template that crashes."""
+    is_first = isinstance(site.stage, OnTrial) and site.stage.is_first and site.target == facts.live
+    has_passed = is_first or (isinstance(site.stage, Settled) and site.is_healthy)
+    if has_passed and facts.health.startup == "ready" and facts.can_save and facts.live is not None:
+        good = Revision(spec_hash=facts.live, version=site.version)
+        return site if good == site.good else replace(site, good=good, is_provisional=is_first)
+    # An edit may have interrupted the trial of the first template, and the site may have gone back to it since.
+    if site.is_provisional and site.state == "Failing" and (is_first or isinstance(site.stage, Settled)):
+        return replace(site, good=None)
+    return site
+
+
+def _absent(site: Site, state: State) -> Site:
+    """Return an offline or paused site. If it had an outage, its restarts count as new when the site returns."""
+    return replace(site, state=state, outage=None, restarts=site.restarts if site.outage is None else 0)
 
 
 def _judge_trial(site: Site, trial: OnTrial, facts: Facts, now: float) -> Site:
@@ -324,7 +335,7 @@ def _judge_trial(site: Site, trial: OnTrial, facts: Facts, now: float) -> Site:
     ready = now if trial.ready is None or trial.pods != pods else min(trial.ready, now)
     if now < ready + facts.timing.min_ready:
         return replace(site, stage=replace(trial, started=started, ready=ready, pods=pods))
-    return replace(site, stage=Settled(had_place=trial.ticket is not None), failure=None)
+    return replace(site, stage=Settled(had_place=trial.ticket is not None), failure=None, is_provisional=False)
 
 
 def _judge_rollback(site: Site, rollback: GoingBack, facts: Facts, now: float) -> Site:
@@ -420,17 +431,18 @@ def _known_revisions(site: Site, facts: Facts) -> Iterator[Revision]:
 def _outage(site: Site, facts: Facts, now: float) -> Outage | None:
     """Return the site's outage after the latest look at the worker. `site` has the results of the previous look."""
     health, before = facts.health, site.outage or Outage(since=now)
-    if health.state in ("Offline", "Paused"):
-        return None
+    has_restarted = health.restarts > site.restarts
+    if before.ready is not None and (has_restarted or health.state != "Serving"):
+        before = replace(before, ready=None, served=before.served + max(0.0, now - before.ready))
     if health.state == "Serving":
-        has_restarted = health.restarts > site.restarts
-        ready = now if before.ready is None or has_restarted else min(before.ready, now)
+        ready = now if before.ready is None else min(before.ready, now)
         if not (before.has_failed or has_restarted) or now >= ready + facts.timing.min_ready:
             return None
         return replace(before, spec_hash="", has_failed=True, ready=ready)
-    is_lasting = before.is_lasting or now >= before.since + _restart_seconds(facts)
+    is_lasting = before.is_lasting or now >= _lasting_from(before, facts)
     has_become_unready = site.state == "Serving" and health.is_running
-    return Outage(
+    return replace(
+        before,
         since=min(before.since, now),
         spec_hash=before.spec_hash or ("" if _lacks_model(site, facts) else facts.latest.spec_hash),
         is_lasting=is_lasting,
@@ -438,8 +450,11 @@ def _outage(site: Site, facts: Facts, now: float) -> Outage | None:
     )
 
 
-def _restart_seconds(facts: Facts) -> float:
-    return RESTART_SECONDS if facts.health.state == "Failing" else facts.timing.deadline
+def _lasting_from(outage: Outage, facts: Facts) -> float:
+    """Return the time at which an outage becomes lasting, if the worker stays down."""
+    if facts.health.state == "Failing":
+        return outage.since + min(outage.served, facts.timing.deadline) + RESTART_SECONDS
+    return outage.since + facts.timing.deadline
 
 
 def _is_down(site: Site, facts: Facts) -> bool:

@@ -6,7 +6,7 @@ import pytest
 
 from pysedna.sedna.jobs.rollouts.site import MIN_READY
 from tests.sedna.jobs import make, world
-from tests.sedna.jobs.rollouts.fleet import Fleet, crash, models, set_ready
+from tests.sedna.jobs.rollouts.fleet import PAUSED, Fleet, crash, models, report, set_ready
 
 TRACKING = (world.SEDNA, "ObjectTrackingService")
 
@@ -136,3 +136,60 @@ def test_a_retry_right_after_the_rollback_stops_no_second_site(fleet: Fleet) -> 
     fleet.run_command("resume")
     fleet.until(lambda: "brief" in models(fleet))
     assert models(fleet) == ["brief", "v1", "v1"]
+
+
+def restart(fleet: Fleet, index: int) -> None:
+    """Let a worker be down for two seconds."""
+    crash(fleet, index)
+    fleet.pass_time(2)
+    report(fleet, index, containerStatuses=None)
+    set_ready(fleet, index, pod=True, containers=True)
+
+
+def test_two_short_restarts_do_not_let_an_edit_pass_a_halt(halted: Fleet) -> None:
+    halted.annotate(world.MODEL, "little", MIN_READY, "60")
+    halted.edit_site(1, image="worker:2")
+    for _ in range(2):
+        halted.pass_time(40)
+        restart(halted, 1)
+    assert "worker:2" not in str(halted.workers())
+
+
+def test_a_rollout_is_not_complete_while_its_last_site_restarts() -> None:
+    fleet = Fleet(2)
+    fleet.ship("v2")
+    fleet.pass_time(5)
+    crash(fleet, 1)
+    fleet.pass_time(15)
+    assert fleet.rollout() == "1/2 Running"
+
+
+def test_a_first_template_that_was_corrected_before_its_first_crash_does_not_stay_restored() -> None:
+    fleet = Fleet(0)
+    fleet.faulty.add("edge-0")
+    fleet.add_site(0, containers=[make.container(image="brief:1")])
+    fleet.pass_time(2)
+    fleet.edit_site(0, image="worker:2")
+    fleet.pass_time(200)
+    fleet.faulty.clear()
+    fleet.until(lambda: (image(fleet), fleet.rollout()) == ("worker:2", "1/1 Complete"))
+
+
+def test_a_pause_does_not_make_a_site_in_a_crash_loop_healthy() -> None:
+    fleet = Fleet(2)
+    break_first_node(fleet, turn=3)
+    for value in ("true", None):
+        fleet.pass_time(1)
+        fleet.annotate(world.JI, "site-0", PAUSED, value)
+    fleet.ship("v2")
+    fleet.until(lambda: fleet.rollout() == "1/2 Complete", 200)
+
+
+def test_the_model_has_the_command_that_repeats_an_edit_at_a_site_that_stays_down() -> None:
+    fleet = Fleet(1)
+    break_first_node(fleet, turn=4)
+    fleet.edit_site(0, image="worker:2")
+    fleet.pass_time(100)
+    assert image(fleet) == "worker:1"
+    fleet.run_command("resume")
+    fleet.until(lambda: image(fleet) == "worker:2", 10)

@@ -184,8 +184,7 @@ class Fleet(RuleBasedStateMachine):
         node.records += [site] if site != before else []
         if goal is not None and site.target == goal.spec_hash:
             assert site.ticket is not None or not node.serves, "a serving worker is replaced without a place"
-        was_absent = any(each.state in ("Offline", "Paused") for each in node.records)  # that ends an outage
-        if site.ticket not in (None, before.ticket) and node.container.restarts and not was_absent:
+        if site.ticket not in (None, before.ticket) and node.container.restarts:
             assert self.now >= node.container.since + TIMING.min_ready, "a worker in a crash loop has got a place"
         if site.good is not None and "brief" in site.good.spec_hash:
             first = next((each.good or each.failure for each in node.records if each.good or each.failure), None)
