@@ -149,7 +149,7 @@ test-platform: $(CONTROL_PLANE)  ## install, break, repair and remove operators 
 	$(call FROM_CONDA,platform,kubernetes-helm=4 argocd-cli=3 redis-server=8)
 	@bash .ci/from-debian prometheus prometheus promtool
 	REQUIRE_HELM=1 REQUIRE_PROMTOOL=1 $(PYTEST) --numprocesses 0 tests/cli/test_chart.py tests/cli/test_alerts.py
-	$(PYTEST) --numprocesses 0 --capture no --verbose -m platform tests/platform $(PYTEST_ARGS)
+	$(PYTEST) --numprocesses 0 --capture no --verbose -m platform tests/platform tests/benchmarks $(PYTEST_ARGS)
 
 test-e2e: kube  ## install everything on a real node in QEMU, and run out of memory (as root; E2E_TRIALS=20, E2E_NODES=50)
 	PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --verbose --durations 20 --numprocesses 2 --dist loadgroup tests/e2e $(PYTEST_ARGS)
@@ -158,7 +158,7 @@ test-llm: $(LLM_VENV)/.installed  ## test the example of `make demo-llm`
 	$(LLM_VENV)/bin/python -m pytest examples/language_models $(PYTEST_ARGS)
 
 # The etcd of `make kube` is too old for streamed lists, so Debian's is used where it can be downloaded.
-bench: $(VENV)/.installed-bench  ## compare with controller-runtime, kopf, cloudcoil and the official client, and write docs/internals/benchmarks.md; 85 minutes
+bench: $(VENV)/.installed-bench  ## compare with controller-runtime, client-go, kopf and the official client, and write docs/internals/benchmarks.md; about an hour
 	@test -n "$$KUBEBUILDER_ASSETS" || $(BIN)/pysedna install-kube >/dev/null
 	@TEST_ASSET_ETCD=$${TEST_ASSET_ETCD:-$$(bash .ci/newer-etcd)} $(BIN)/python benchmarks/run.py $(BENCH_ARGS)
 

@@ -10,7 +10,7 @@ from itertools import pairwise
 from pods import create_pods
 from process import Process
 from programs import PEERS
-from report import Figures, Goal, Table
+from report import Figures, Table
 from setting import Setting
 
 from informers import Event, EventType
@@ -34,7 +34,6 @@ def compare(setting: Setting) -> Table:
     """Measure with and without a thread that computes."""
     count, namespace = setting.size(5000), setting.cluster.new_namespace()
     table = Table("Beside a thread that computes", ABOUT.format(count=count, build=setting.programs.ours.build))
-    table.goals = [Goal(BUSY, EVENTS, 2000, at_least=True), Goal(BUSY, GAP, 10)]
     version = create_pods(setting.cluster, namespace, count)
     run = partial(measure, setting, count, NAMESPACE=namespace, VERSION=version)
     rows = {

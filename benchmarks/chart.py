@@ -8,7 +8,7 @@ from pathlib import Path
 import matplotlib
 from latency import AT_ONCE, BURST, TEN, TWO
 from matplotlib.figure import Figure, SubFigure
-from operators import CLIENT_GO, CLOUDCOIL, CONVERGED, CPU, GO, GO_WAVES, KOPF, MEMORY, OURS, OURS_PLAIN, REQUESTS
+from operators import CLIENT_GO, CONVERGED, CPU, GO, GO_WAVES, KOPF, MEMORY, OURS, OURS_PLAIN, REQUESTS
 from report import Table, number
 
 ROWS = {
@@ -18,7 +18,6 @@ ROWS = {
     OURS_PLAIN: "pysedna, informers",
     OURS: "pysedna, Manager",
     KOPF: KOPF,
-    CLOUDCOIL: CLOUDCOIL,
 }
 DELAYED = {TWO: "2 children, ms", TEN: "10 children, ms", BURST: f"{AT_ONCE} with 10 children, s"}
 DIRECT = {CONVERGED: "Seconds for all", CPU: "CPU ms per object", REQUESTS: "Requests per object", MEMORY: "Peak MB"}
@@ -29,9 +28,9 @@ TEXT, OUR_BAR, OTHER_BAR = "#747e8a", "#2f81f7", "#747e8a99"
 def draw(delayed: Table, direct: Table, file: Path) -> None:
     """Write the chart, in the format that the file's suffix names."""
     with matplotlib.rc_context({"font.size": 11, "text.color": TEXT, "svg.hashsalt": "pysedna"}):
-        figure = Figure(figsize=(9.2, 5.2), layout="constrained")
-        figure.supxlabel("One operator in five libraries, on a real kube-apiserver. Shorter is better.", fontsize=10)
-        grid = figure.add_gridspec(2, 1, height_ratios=(8, 7), hspace=0.06)
+        figure = Figure(figsize=(9.2, 4.7), layout="constrained")
+        figure.supxlabel("One operator in four libraries, on a real kube-apiserver. Shorter is better.", fontsize=10)
+        grid = figure.add_gridspec(2, 1, height_ratios=(7, 6), hspace=0.06)
         _draw_table(figure.add_subfigure(grid[0], facecolor="none"), direct, DIRECT)
         _draw_table(figure.add_subfigure(grid[1], facecolor="none"), delayed, DELAYED)
         figure.savefig(file, transparent=True, metadata={"Date": None, "Creator": None})

@@ -23,7 +23,7 @@ from load_balancer import LoadBalancer, load_balancer
 from operators import GO, OURS, PAGE
 from peers.page import CRD
 from process import TIMEOUT, wait_until
-from report import Figures, Goal, Table
+from report import Figures, Table
 from setting import Setting
 
 HANG, RESTART, REJECTED, IDLE = "hung server, s", "rolling restart, s", "429s, s", "idle timeout, s"
@@ -55,7 +55,7 @@ QUICK = Timing(hang=1, rejection=3, idle_timeout=3, longest_delay=25, first_book
 ABOUT = """
 Three kube-apiservers share one etcd, and run behind {haproxy} in TCP mode. haproxy checks `/readyz` every 2 s. After
 three failed checks, a server gets no new connections, but its existing connections stay open. The two operators from
-the section "Operators" run at the same time, each with its own service account and namespace. Both have the default
+the table "Operators" run at the same time, each with its own service account and namespace. Both have the default
 connection settings of their libraries, and run without leader election.
 
 Every {interval} s, the benchmark edits another Page of each operator, through a fourth API server that is not behind
@@ -81,11 +81,7 @@ The benchmark waits at most {timing.longest_delay} s for a status, so that figur
 - *etcd pause:* only pysedna runs in this scene, with leader election and {watches} watches. etcd is suspended for
   {pause} s, just before a renewal of the Lease. Every list request counts, even a list of one object.
 
-We changed the method in January 2027. Until then, idle requests were counted for two minutes and per operator, and
-only one pair of operators ran during the hang.
-
-A run fails if a scene did not take place as described, for example if an operator received no 429. To measure only this
-table again, install haproxy and run `make bench BENCH_ARGS=failover`.
+A run fails if a scene did not take place as described, for example if an operator received no 429.
 """
 
 Results = dict[str, Figures]
@@ -105,15 +101,6 @@ def compare(setting: Setting) -> Table:
         pause=etcd_pause.SECONDS,
     )
     table = Table("When an API server fails", about, builds=operators.builds(programs, (GO, OURS)))
-    table.goals = [
-        Goal(OURS, HANG, 30),
-        Goal(OURS, HANG, 0, GO, difference=True, strict=True),
-        Goal(OURS, RESTART, 3, GO, difference=True),
-        Goal(OURS, RELISTS, 0),
-        Goal(OURS, REQUESTS, 0.5),
-        Goal(OURS, etcd_pause.LISTS, 0),
-        Goal(OURS, etcd_pause.LEASES, 0),
-    ]
     for row, program in ((GO, programs.go), (OURS, programs.ours)):
         if problems := [needed.problem for needed in (programs.haproxy, program) if needed.path is None]:
             table.missing[row] = problems[0]

@@ -9,7 +9,7 @@ import operators
 from operators import GO, OURS, PAGE
 from peers.page import CRD
 from process import Process
-from report import Figures, Goal, Table
+from report import Figures, Table
 from setting import Setting
 
 from informers import Event
@@ -18,7 +18,7 @@ WAIT, AHEAD = "new Page, s", "Pages that came first"
 COUNT = 2000
 
 ABOUT = """
-The operators from the section "Operators" serve all namespaces. One namespace gets {count:,} new Pages at once, and
+The operators from the table "Operators" serve all namespaces. One namespace gets {count:,} new Pages at once, and
 then another namespace gets a single Page. The operator is paused while the {count:,} Pages are stored, so that its
 backlog does not depend on the speed of the client.
 
@@ -32,7 +32,6 @@ def compare(setting: Setting) -> Table:
     count = setting.size(COUNT)
     table = Table("Beside a busy namespace", ABOUT.format(count=count))
     table.builds = operators.builds(setting.programs, (GO, OURS))
-    table.goals = [Goal(OURS, WAIT, 5.0), Goal(OURS, WAIT, None, GO)]
     setting.cluster.install_crds([CRD])
     table.measure({row: partial(measure, setting, row, count) for row in table.builds}, setting.rounds)
     return table

@@ -15,7 +15,7 @@ from operators import GO, OURS, builds
 from peers.training import CRD, POD
 from process import Process
 from programs import PEERS
-from report import Figures, Goal, Table
+from report import Figures, Table
 from setting import Setting
 
 from informers.objects import rfc3339
@@ -41,12 +41,8 @@ def compare(setting: Setting) -> Table:
     few, many = setting.size(100), setting.size(1000)
     table = Table("One job with many pods", ABOUT.format(few=few, many=many, events=EVENTS, rate=WRITES_PER_SECOND))
     rows = {f"{library}, {size:,} pods": (library, size) for size in (few, many) for library in (GO, OURS)}
-    go_few, ours_few, go_many, ours_many = rows
     known = builds(setting.programs, (GO, OURS))
     table.builds = {row: known[library] for row, (library, _) in rows.items()}
-    table.goals = [Goal(ours_many, PER_POD, 1.5, ours_few)]
-    for ours, go in ((ours_few, go_few), (ours_many, go_many)):
-        table.goals += [Goal(ours, column, None, go) for column in (EVENT, LIFE)]
     setting.cluster.install_crds([CRD])
     table.measure({row: partial(measure, setting, *arguments) for row, arguments in rows.items()}, setting.rounds)
     return table

@@ -12,17 +12,17 @@ from functools import partial
 from pathlib import Path
 
 import operators
-from operators import CLOUDCOIL, CPU, GO, GO_WAVES, KOPF, OURS, PAGE, REQUESTS, SERVER_CPU
+from operators import CPU, GO, GO_WAVES, KOPF, OURS, PAGE, REQUESTS, SERVER_CPU
 from peers.page import CRD
 from process import Process
-from report import Figures, Goal, NotAvailableError, Table
+from report import Figures, NotAvailableError, Table
 from setting import Setting
 
 from informers import Event
 
 TWO, TEN, BURST = "2 children, ms", "10 children, ms", "burst, s"
 ROUND_TRIP_MS, AT_ONCE, ONE_BY_ONE, WARM_UP = 10, 150, 9, 3
-ROWS = (GO, GO_WAVES, OURS, KOPF, CLOUDCOIL)
+ROWS = (GO, GO_WAVES, OURS, KOPF)
 
 ABOUT = """
 The same operator is implemented with each library. For each custom resource of the kind Page, the operator creates
@@ -47,8 +47,6 @@ def compare(setting: Setting) -> Table:
     table = Table(f"With the API server {ROUND_TRIP_MS} ms away", about)
     table.caption = f"With the API server {ROUND_TRIP_MS} ms away: time until the status is written"
     table.builds = operators.builds(setting.programs, ROWS)
-    table.goals = [Goal(OURS, column, limit, GO) for column, limit in {TWO: 0.9, TEN: 0.5, BURST: 1.0}.items()]
-    table.goals += [Goal(OURS, CPU, 1.0, KOPF), Goal(OURS, CPU, None, GO)]
     setting.cluster.install_crds([CRD])
     try:
         with _delayed(setting) as kubeconfig:

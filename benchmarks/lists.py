@@ -1,10 +1,12 @@
-"""An informer lists pods, in pysedna and in client-go: how long it takes, and how much memory the cache needs.
+"""An informer lists pods, in each library: what it costs to fill the cache, to hold it, and to read it.
 
-The contender prints "ready", starts its informer when it receives a line, and prints "synced COUNT".
+The contender prints "ready", starts its informer when it receives a line, and prints "synced COUNT". After a further
+line, it reads its cache, and prints the milliseconds for each way to read as one line of JSON.
 """
 
 from __future__ import annotations
 
+import json
 import time
 from functools import partial
 
@@ -12,38 +14,44 @@ from cluster import Cluster
 from pods import create_pods
 from process import Process
 from programs import PEERS, Program, version
-from report import Figures, Goal, Table
+from report import Figures, Table
 from setting import Setting
 
 from informers import ReflectorConfig
 
-GO, OURS = "client-go", "pysedna"
+GO, OURS, OFFICIAL, DICTS = "client-go", "pysedna", "official client", "plain dicts"
+GO_LIST = f"{GO}, no WatchList"
+SERVER_MEMORY, EMPTY, PER_POD = "server's memory, MB", "MB without pods", "KB per pod"
 TIME, CPU, SERVER_CPU, MEMORY = "synced, s", "CPU s", "server's CPU s", "peak MB"
-LISTER = str(PEERS / "lister.py")
+LISTER, OFFICIAL_LISTER = str(PEERS / "lister.py"), str(PEERS / "official_lister.py")
 
 ABOUT = """
-An informer lists {count:,} running pods, each of which is about 7 KB in JSON. The first two rows use the default
+An informer lists {count:,} running pods, each of which is about 7 KB in JSON. The first three rows use the default
 settings of each library. client-go reads protobuf and decodes every pod. pysedna reads JSON, drops managedFields,
-compresses the rest of each pod, and decodes a field only when the program reads it. The times do not include the
-imports.
+compresses the rest of each pod, and decodes a field only when the program reads it. The official client decodes every
+pod into its model classes. The times do not include the imports.
 
 If the column "LIST requests" shows 0, the informer received the list as a stream of watch events (WatchList). The
 column "server's memory" is the total amount of memory that the API server allocated during the list.
 """
 ABOUT_MEMORY = """
 The table shows the peak memory of a process with one informer, first without any pods and then with {count:,} pods. The
-pods are the same as in the section "Listing pods". Half of their JSON is managedFields, which pysedna drops by default.
+pods are the same as in the table "Listing pods". Half of their JSON is managedFields, which pysedna drops by default.
 In client-go, dropping managedFields requires a transform function.
+"""
+ABOUT_READS = """
+A program reads five values from each pod in a cache of {count:,} pods. The row "plain dicts" has decoded all pods
+beforehand. Each figure is the median of five passes. The index finds the pods of another node in each pass, so no
+decoded field is reused. A selector decodes the labels only in its first pass, which the median leaves out.
 """
 
 
 def compare(setting: Setting) -> Table:
-    """Measure both libraries with their defaults, and with the other way to list."""
+    """Measure the libraries with their defaults, and with the other way to list."""
     count, programs, namespace = setting.size(5000), setting.programs, setting.cluster.new_namespace()
     table = Table("Listing pods", ABOUT.format(count=count))
     table.builds = {GO: f"{version(GO)}, {programs.go.build}", OURS: programs.ours.build}
-    limits = {TIME: None, CPU: 1.0, SERVER_CPU: 1.3, MEMORY: 0.35}
-    table.goals = [Goal(OURS, column, limit, GO) for column, limit in limits.items()]
+    table.builds[OFFICIAL] = f"kubernetes {version('kubernetes')}, {programs.python_peers.build}"
     create_pods(setting.cluster, namespace, count)
     run = partial(measure, setting.cluster, count)
     go = partial(run, programs.go, "list", namespace)
@@ -52,7 +60,8 @@ def compare(setting: Setting) -> Table:
     rows = {
         GO: go,
         OURS: ours,
-        f"{GO}, no WatchList": partial(go, KUBE_FEATURE_WatchListClient="false"),
+        OFFICIAL: partial(run, programs.python_peers, OFFICIAL_LISTER, namespace),
+        GO_LIST: partial(go, KUBE_FEATURE_WatchListClient="false"),
         f"{OURS}, watch_list={other}": partial(ours, f"watch_list={other}"),
     }
     table.measure(rows, setting.rounds)
@@ -68,7 +77,7 @@ def memory(setting: Setting) -> Table:
     def growth(program: Program, first: str, *options: str) -> Figures:
         empty = measure(setting.cluster, 0, program, first, "default", *options)[MEMORY]
         full = measure(setting.cluster, count, program, first, namespace, *options)[MEMORY]
-        return {"MB without pods": empty, f"MB with {count:,} pods": full, "KB per pod": 1024 * (full - empty) / count}
+        return {EMPTY: empty, f"MB with {count:,} pods": full, PER_POD: 1024 * (full - empty) / count}
 
     rows = {
         GO: partial(growth, programs.go, "list"),
@@ -76,7 +85,31 @@ def memory(setting: Setting) -> Table:
         OURS: partial(growth, programs.ours, LISTER),
         f"{OURS}, compress=False": partial(growth, programs.ours, LISTER, "compress=False"),
     }
-    table.measure(rows, rounds=1)
+    table.measure(rows, setting.rounds)
+    return table
+
+
+def reads(setting: Setting) -> Table:
+    """Measure how long it takes to read a cache."""
+    count, programs, namespace = setting.size(5000), setting.programs, setting.cluster.new_namespace()
+    table = Table("Reading a cache", ABOUT_READS.format(count=count))
+    create_pods(setting.cluster, namespace, count)
+
+    def read(program: Program, first: str, *options: str) -> Figures:
+        with Process(program.command(first, namespace, *options), setting.cluster.kubeconfig) as process:
+            process.proceed()
+            process.wait_until(lambda: f"synced {count}" in process.lines, "it had synced")
+            process.proceed()
+            process.wait_until(lambda: len(process.lines) == 3, "it had read its cache")
+            return dict(json.loads([*process.lines][-1]))
+
+    rows = {
+        GO: partial(read, programs.go, "list"),
+        OURS: partial(read, programs.ours, LISTER),
+        OFFICIAL: partial(read, programs.python_peers, OFFICIAL_LISTER),
+        DICTS: partial(read, programs.ours, LISTER, "dicts=True"),
+    }
+    table.measure(rows, setting.rounds)
     return table
 
 
@@ -95,7 +128,7 @@ def measure(cluster: Cluster, count: int, program: Program, *arguments: str, **v
             CPU: process.cpu() - cpu,
             SERVER_CPU: cluster.cpu() - server_cpu,
             MEMORY: process.peak_mb(),
-            "server's memory, MB": (_allocated(cluster) - allocated) / 2**20,
+            SERVER_MEMORY: (_allocated(cluster) - allocated) / 2**20,
             "LIST requests": _lists(cluster) - lists,
         }
 

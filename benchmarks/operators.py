@@ -17,13 +17,13 @@ from peers.application import KINDS, manifests
 from peers.page import CRD
 from process import Process
 from programs import PEERS, Programs, version
-from report import Figures, Goal, Table
+from report import Figures, Table
 from setting import Setting
 
 from informers import Event, Object
 
 GO, GO_APPLY, GO_WAVES = "controller-runtime", "controller-runtime, apply", "controller-runtime, side by side"
-OURS, OURS_ASYNC, KOPF, CLOUDCOIL = "pysedna", "pysedna, async", "kopf", "cloudcoil"
+OURS, OURS_ASYNC, KOPF = "pysedna", "pysedna, async", "kopf"
 CLIENT_GO, OURS_PLAIN = "client-go", "pysedna, informers"
 CONVERGED, CPU, SERVER_CPU = "converged, s", "CPU ms per object", "server's CPU ms per object"
 REQUESTS, RESTART, MEMORY, REPAIR = "requests per object", "restart, s", "peak MB", "repair p50, ms"
@@ -58,11 +58,9 @@ election, Events or a rate limit. No operator logs anything about an object that
   (`fieldValidation=Ignore`).
 - kopf runs without uvloop. Its figures for memory and restart include importing the official Kubernetes client. If
   someone edits a child, the kopf operator does not repair the child until the operator restarts.
-- The cloudcoil operator uses `ctx.ensure`, as cloudcoil's documentation does. `ctx.ensure` reads each child from the
-  API server.
 """
 ABOUT_SCALE = """
-This benchmark runs the pysedna operator from the section "Operators" again, on {build}. The second row has ten times as
+This benchmark runs the pysedna operator from the table "Operators" again, on {build}. The second row has ten times as
 many Pages as the first row.
 """
 
@@ -72,13 +70,7 @@ def compare(setting: Setting) -> Table:
     count, programs = setting.size(COUNT), setting.programs
     table = Table("Operators", ABOUT.format(count=count))
     table.caption = f"With the API server on the same machine: {count:,} objects with two children each"
-    table.builds = builds(programs, (CLIENT_GO, GO_APPLY, GO, OURS_PLAIN, OURS, OURS_ASYNC, KOPF, CLOUDCOIL))
-    for column, most in (CPU, 1.1), (MEMORY, 1.15):
-        table.goals += [Goal(OURS_PLAIN, column, most, GO, median=True), Goal(OURS_PLAIN, column, None, CLIENT_GO)]
-    limits = {REQUESTS: 1.0, CONVERGED: None, CPU: None, MEMORY: None, REPAIR: None}
-    for row in (OURS, OURS_ASYNC):
-        table.goals += [Goal(row, CPU, 0.7 if row == OURS else None, KOPF), Goal(row, RECONCILES, 1.0)]
-        table.goals += [Goal(row, column, limit, GO) for column, limit in limits.items()]
+    table.builds = builds(programs, (CLIENT_GO, GO_APPLY, GO, OURS_PLAIN, OURS, OURS_ASYNC, KOPF))
     setting.cluster.install_crds([CRD])
     table.measure({row: partial(measure, setting, row, count) for row in table.builds}, setting.rounds)
     return table
@@ -87,9 +79,7 @@ def compare(setting: Setting) -> Table:
 def scale(setting: Setting) -> Table:
     """Measure pysedna's operator with ten times as many objects."""
     counts = {f"{count:,} objects": count for count in (setting.size(COUNT), setting.size(10 * COUNT))}
-    few, many = counts
     table = Table("Ten times the objects", ABOUT_SCALE.format(build=setting.programs.ours.build))
-    table.goals = [Goal(many, column, 1.25, few) for column in (CPU, REQUESTS)]
     setting.cluster.install_crds([CRD])
     table.measure({row: partial(measure, setting, OURS, count) for row, count in counts.items()}, rounds=1)
     return table
@@ -173,7 +163,6 @@ def builds(programs: Programs, rows: Iterable[str]) -> dict[str, str]:
         CLIENT_GO: f"{version(CLIENT_GO)}, {programs.go.build}",
         **dict.fromkeys((OURS, OURS_ASYNC, OURS_PLAIN), programs.ours.build),
         KOPF: f"{version(KOPF)} with kubernetes {version('kubernetes')}, {programs.python_peers.build}",
-        CLOUDCOIL: f"{version(CLOUDCOIL)}, {programs.python_peers.build}",
     }
     return {row: known[row] for row in rows}
 
@@ -192,7 +181,6 @@ def command(programs: Programs, row: str, namespace: str) -> list[str | Path]:
         OURS: (programs.ours, [*pysedna, f"{PEERS}/ours.py"]),
         OURS_ASYNC: (programs.ours, [*pysedna, f"{PEERS}/ours_async.py"]),
         KOPF: (programs.python_peers, [*kopf, f"{PEERS}/with_kopf.py"]),
-        CLOUDCOIL: (programs.python_peers, [f"{PEERS}/with_cloudcoil.py", "run"]),
     }[row]
     return program.command(*arguments)
 

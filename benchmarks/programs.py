@@ -1,7 +1,7 @@
 """Installs and builds what the contenders need, outside pysedna's own environment.
 
 Everything is kept in ~/.cache/pysedna/benchmarks, under a name that depends on its sources, and so is made once. All
-contenders in Python get the same interpreter: Python 3.14, which cloudcoil needs, from the PATH or from conda-forge.
+contenders in Python get the same interpreter: Python 3.14, from the PATH or from conda-forge.
 """
 
 from __future__ import annotations

@@ -8,7 +8,7 @@ from typing import Any
 import urllib3
 from cluster import samples
 from process import Process
-from report import Figures, Goal, Table
+from report import Figures, Table
 from setting import Setting
 
 from informers import Event
@@ -36,7 +36,6 @@ def jobs(setting: Setting) -> Table:
         f"{many} jobs at once": partial(measure, setting, many, at_once=True),
     }
     table = Table("Sedna", ABOUT.format(build=setting.programs.ours.build))
-    table.goals = [Goal(row, column, limit) for row in rows for column, limit in ((REQUESTS, 12), (RECONCILES, 9))]
     setting.cluster.install_crds(crds())
     with running_manager(partial(setup_nodes, nodes=[NODE]), setting.cluster.client, rbac=False):
         table.measure(rows, setting.rounds)

@@ -1,9 +1,16 @@
-"""An informer of pods in the official client: `official_lister.py NAMESPACE`. See ../official.py."""
+"""An informer of pods in the official client: `official_lister.py NAMESPACE`. See ../lists.py."""
 
 import sys
 import threading
 
 from kubernetes import client, config, informer
+from reading import EVERY, report
+
+
+def values(pod):
+    metadata, status = pod.metadata, pod.status
+    return metadata.name, metadata.labels["app.kubernetes.io/name"], pod.spec.node_name, status.phase, status.pod_ip
+
 
 config.load_kube_config()
 pods = informer.SharedInformer(client.CoreV1Api().list_namespaced_pod, namespace=sys.argv[1])
@@ -14,5 +21,6 @@ input("ready\n")
 pods.start()
 synced.wait()
 if not pods.cache.list()[0].metadata.managed_fields:
-    sys.exit("the informer has dropped managedFields: correct the description in official.py")
+    sys.exit("the informer has dropped managedFields: correct the description in questions.py")
 input(f"synced {len(pods.cache.list_keys())}\n")
+report({EVERY: lambda number: [values(pod) for pod in pods.cache.list()]})

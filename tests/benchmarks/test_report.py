@@ -4,50 +4,39 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+import questions
 from programs import Program
-from report import Figures, Goal, Table, number, sections
-from run import write_page
+from report import Figures, Table, number
+from run import publish
 
 
 def taking(*seconds: float) -> Callable[[], Figures]:
     return iter([{"s": value} for value in seconds]).__next__
 
 
-def last_cells(table: Table) -> list[str]:
-    goal = next(line for line in table.markdown().splitlines() if line.startswith("| ours: "))
-    return [cell.strip() for cell in goal.strip("|").split("|")][1:]
-
-
 @pytest.mark.parametrize(
-    ("goal", "cells"),
+    ("row", "base", "text"),
     [
-        (Goal("ours", "s", 3, "theirs"), ["at most 3", "2.00 / 0.750 / 3.00", "reached"]),
-        (Goal("ours", "s", 2, "theirs"), ["at most 2", "2.00 / 0.750 / 3.00", "**2 of 3 rounds**"]),
-        (Goal("ours", "s", 10, at_least=True), ["at least 10", "2.00 / 3.00 / 9.00", "**missed**"]),
-        (Goal("ours", "s", None, "theirs"), ["", "2.00 / 0.750 / 3.00", "no goal"]),
-        (Goal("ours", "s", 6, "theirs", difference=True), ["at most 6", "1.00 / -1.00 / 6.00", "reached"]),
-        (Goal("ours", "s", 9, strict=True), ["less than 9", "2.00 / 3.00 / 9.00", "**2 of 3 rounds**"]),
+        ("ours", "theirs", "3.0<br>**2.0×** (0.75–3.0)"),
+        ("theirs", "theirs", "3.0"),
+        ("ours", None, "3.0 (2.0–9.0)"),
+        ("steady", None, "5.0"),
+        ("ours", "absent", "3.0 (2.0–9.0)"),
+        ("absent", "theirs", "not measured"),
+        ("unknown", "theirs", ""),
     ],
 )
-def test_a_goal_is_reached_only_if_it_holds_in_every_round(goal: Goal, cells: list[str]) -> None:
-    table = Table("Title", "About.", goals=[goal])
-    table.measure({"ours": taking(2, 3, 9), "theirs": taking(1, 4, 3)}, rounds=3)
-    assert last_cells(table) == cells
-
-
-@pytest.mark.parametrize(("limit", "verdict"), [(3, "reached: 3.00"), (2, "**missed**: 3.00")])
-def test_a_goal_for_the_median_ignores_single_rounds(limit: int, verdict: str) -> None:
-    table = Table("Title", "About.", goals=[Goal("ours", "s", limit, median=True)])
-    table.measure({"ours": taking(2, 3, 9)}, rounds=3)
-    assert last_cells(table) == [f"median at most {limit}", "2.00 / 3.00 / 9.00", verdict]
+def test_a_cell_has_the_median_and_the_ratios_within_each_round(row: str, base: str | None, text: str) -> None:
+    table = Table("Title", "About.", missing={"absent": "Go is not installed"})
+    table.measure({"ours": taking(2, 3, 9), "theirs": taking(1, 4, 3), "steady": taking(5, 5, 5)}, rounds=3)
+    assert questions.cell(table, row, "s", base) == text
 
 
 def test_a_peer_that_is_not_installed_is_not_measured() -> None:
-    table = Table("Title", "About.", goals=[Goal("ours", "s", 1, "theirs")])
+    table = Table("Title", "About.")
     missing = Program(problem="Go is not installed")
     table.measure({"theirs": lambda: {"s": len(missing.command())}, "ours": taking(1)}, rounds=1)
     assert "- theirs: **not measured**, Go is not installed" in table.markdown()
-    assert last_cells(table) == ["at most 1", "", "not measured"]
     assert not table.failed
 
 
@@ -72,19 +61,10 @@ def test_a_row_may_lack_a_column() -> None:
     assert "| one | 1.00 |      |\n| two | 2.00 | 3.00 |" in table.markdown()
 
 
-@pytest.mark.parametrize(("machine", "title"), [("Measured on", "New"), ("Measured elsewhere on", "Old")])
-def test_a_partial_run_replaces_only_its_tables_and_only_on_the_same_machine(
-    tmp_path: Path, machine: str, title: str
-) -> None:
-    def tables(title: str, *names: str) -> dict[str, Table]:
-        return {name: Table(title, "About.", stamp=f"`{name}`: 2026-01-01") for name in names}
-
-    page = tmp_path / "page.md"
-    write_page(tables("Old", "latency", "lists", "busy"), page, is_trial=False)
-    page.write_text(page.read_text().replace("Measured on", machine))
-    write_page(tables("New", "lists"), page, is_trial=False)
-    titles = [(name, text.split()[1]) for name, text in sections(page.read_text()).items()]
-    assert titles == [("latency", "Old"), ("lists", title), ("busy", "Old")]
+def test_the_page_is_written_only_when_all_its_tables_have_been_measured(tmp_path: Path) -> None:
+    (tmp_path / "lists.json").touch()
+    publish(tmp_path, tmp_path / "docs")
+    assert not (tmp_path / "docs").exists()
 
 
 def test_figures_have_three_significant_digits() -> None:

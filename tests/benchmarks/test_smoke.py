@@ -39,7 +39,7 @@ def test_our_rows_are_measured_and_wrong_results_are_refused(setting: Setting) -
     with pytest.raises(RuntimeError, match="3 objects are wrong or missing, such as ConfigMap a"):
         operators.check(cluster, namespace)
 
-    for name in ("operators", "lists", "sedna", "busy"):  # the others take longer, and reuse these parts
+    for name in ("operators", "lists", "reads", "sedna", "busy"):  # the others take longer, and reuse these parts
         table = TABLES[name](setting)
         assert table.rounds, table.markdown()
         assert not table.failed, table.markdown()

@@ -15,9 +15,11 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	toolscache "k8s.io/client-go/tools/cache"
@@ -66,6 +68,28 @@ func listPods(namespace string, transform toolscache.TransformFunc) {
 	<-informer.HasSyncedChecker().Done() // WaitForCacheSync would poll, every 100 ms
 	fmt.Println("synced", len(informer.GetStore().ListKeys()))
 	fmt.Scanln()
+	fmt.Printf("{\"every pod, ms\": %f}\n", 1000*readPods(informer.GetStore()).Seconds())
+	fmt.Scanln()
+}
+
+// values is a package variable, so that the compiler cannot drop the reads.
+var values [][5]string
+
+// readPods returns the median time to read five values of every pod, as ../reading.py does.
+func readPods(store toolscache.Store) time.Duration {
+	passes := make([]time.Duration, 5)
+	for number := range passes {
+		began := time.Now()
+		values = nil
+		for _, item := range store.List() {
+			pod := item.(*corev1.Pod)
+			app := pod.Labels["app.kubernetes.io/name"]
+			values = append(values, [5]string{pod.Name, app, pod.Spec.NodeName, string(pod.Status.Phase), pod.Status.PodIP})
+		}
+		passes[number] = time.Since(began)
+	}
+	slices.Sort(passes)
+	return passes[len(passes)/2]
 }
 
 func check(err error) {

@@ -1,0 +1,210 @@
+"""The published page: four questions of a user, each with one table of figures from the benchmarks, and with advice.
+
+The page shows every figure in which pysedna is behind another library. `make bench` prints all other figures too.
+"""
+
+from __future__ import annotations
+
+import statistics
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+import failover
+import fairness
+import large_job
+import latency
+import lists
+import operators
+import two_leaders
+from lists import DICTS, GO_LIST, OFFICIAL
+from operators import CLIENT_GO, GO, GO_APPLY, GO_WAVES, KOPF, OURS, OURS_ASYNC, OURS_PLAIN
+from peers import reading
+from report import Table, grid, number, paragraph
+
+
+@dataclass(frozen=True, slots=True)
+class Line:
+    """One figure for all libraries, which is a `column` of the measured `table`.
+
+    :param base: the library that the others are divided by, or None to show no ratios.
+    :param variant: what follows the library in the names of the table's rows.
+    """
+
+    label: str
+    table: str
+    column: str
+    base: str | None
+    variant: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Question:
+    """A section of the page."""
+
+    title: str
+    about: str
+    libraries: Sequence[str]
+    lines: Sequence[Line]
+    advice: str
+
+
+INTRODUCTION = """
+We wrote the same programs with pysedna and with other libraries, and ran them on a real API server. Each cell has the
+median of several rounds, and **smaller is better**. A bold figure is the ratio to the library without a bold figure in
+that row, with the range of the rounds in brackets. Times depend on the machine, so rely on the ratios.
+"""
+COST = Question(
+    "What does an operator cost?",
+    f"""
+    An operator with four workers gives each of {operators.COUNT} objects a ConfigMap, a Secret and a status. The API
+    server is on the same machine. "pysedna" and "pysedna, async" use a `Manager`. "pysedna, informers" and "client-go"
+    are the same controller, made of informers, listers and a work queue. "apply" means server-side apply, which a
+    `Manager` uses too. The CPU time does not include the start. The last rows are about one job with many pods.
+    """,
+    (GO, GO_APPLY, CLIENT_GO, OURS_PLAIN, OURS, OURS_ASYNC, KOPF),
+    [
+        Line("CPU per object, ms", "operators", operators.CPU, GO),
+        Line("server's CPU per object, ms", "operators", operators.SERVER_CPU, GO),
+        Line("requests per object", "operators", operators.REQUESTS, GO),
+        Line("peak memory, MB", "operators", operators.MEMORY, GO),
+        Line("all objects ready, s", "operators", operators.CONVERGED, GO),
+        Line("restart and check all objects, s", "operators", operators.RESTART, GO),
+        Line("repair a deleted child, ms", "operators", operators.REPAIR, GO),
+        Line("100 pods: CPU per event, ms", "job", large_job.EVENT, GO, ", 100 pods"),
+        Line("1,000 pods: CPU per event, ms", "job", large_job.EVENT, GO, ", 1,000 pods"),
+        Line("1,000 pods: CPU to create a pod, ms", "job", large_job.CREATION, GO, ", 1,000 pods"),
+        Line("1,000 pods: CPU for all events of a pod, ms", "job", large_job.LIFE, GO, ", 1,000 pods"),
+        Line("1,000 pods: peak memory, MB", "job", operators.MEMORY, GO, ", 1,000 pods"),
+    ],
+    """
+    Use a `Manager` unless your operator [would fill a core](../howto/sizing.md#cpu). If it would, use informers and a
+    work queue directly, or use Go.
+    """,
+)
+REACTION = Question(
+    "How soon does it react?",
+    f"""
+    The times last from the creation of an object until its status is written. A proxy puts the API server
+    {latency.ROUND_TRIP_MS} ms away. pysedna writes independent children concurrently. The other operators write one
+    child after the other, except for "side by side". A burst is {latency.AT_ONCE} objects with ten children each. In
+    the last row there is no proxy, and another namespace has just got {fairness.COUNT:,} objects.
+    """,
+    (GO, GO_WAVES, OURS, KOPF),
+    [
+        Line("2 children, ms", "latency", latency.TWO, GO),
+        Line("10 children, ms", "latency", latency.TEN, GO),
+        Line("burst, s", "latency", latency.BURST, GO),
+        Line("burst: CPU per object, ms", "latency", operators.CPU, GO),
+        Line("burst: server's CPU per object, ms", "latency", operators.SERVER_CPU, GO),
+        Line("beside a busy namespace, s", "fairness", fairness.WAIT, GO),
+    ],
+    """
+    Round trips matter more than the language, so pass all children to one call of `apply_children`.
+    """,
+)
+CACHE = Question(
+    "What does a cache cost?",
+    """
+    An informer lists 5,000 pods of about 7 KB each, and the program then reads five values of each pod. client-go and
+    the official Python client decode every pod at once. pysedna drops `managedFields`, which are half of each pod,
+    compresses the rest, and decodes a field when you read it. The memory per pod is measured with 20,000 pods.
+    """,
+    (CLIENT_GO, GO_LIST, OURS, OFFICIAL, DICTS),
+    [
+        Line("fill: time, s", "lists", lists.TIME, CLIENT_GO),
+        Line("fill: CPU, s", "lists", lists.CPU, CLIENT_GO),
+        Line("fill: server's CPU, s", "lists", lists.SERVER_CPU, CLIENT_GO),
+        Line("fill: server's allocations, MB", "lists", lists.SERVER_MEMORY, CLIENT_GO),
+        Line("hold: peak memory, MB", "lists", lists.MEMORY, CLIENT_GO),
+        Line("hold: empty cache, MB", "memory", lists.EMPTY, CLIENT_GO),
+        Line("hold: each pod, KB", "memory", lists.PER_POD, CLIENT_GO),
+        Line("read: every pod, ms", "reads", reading.EVERY, DICTS),
+        Line("read: every pod into a small struct, ms", "reads", reading.STRUCT, None),
+        Line("read: 25 pods from an index, ms", "reads", reading.INDEX, None),
+        Line("find 20 pods with a repeated label selector, ms", "reads", reading.SELECTOR, DICTS),
+    ],
+    """
+    A large cache is cheap to hold and expensive to read in full, so
+    [find objects with an index](../howto/serve-from-a-cache.md#find-objects-fast-with-an-index).
+    """,
+)
+FAILURE = Question(
+    "What happens when a server hangs, or a leader is cut off?",
+    f"""
+    Three API servers run behind haproxy. A *delay* is the worst time from an edit until its status is written, and
+    {failover.FULL.longest_delay} s means that we stopped waiting. In HTTP mode, haproxy answers a client's pings
+    itself, and so hides a hung server. In the last three rows, the connection of a leader goes silent for 60 s, and its
+    Lease lasts {two_leaders.LEASE_DURATION} s. All libraries have their default timeouts.
+    """,
+    (GO, OURS, OFFICIAL),
+    [
+        Line("a server hangs: delay, s", "failover", failover.HANG, GO),
+        Line("the same in HTTP mode: delay, s", "failover", failover.HTTP_HANG, None),
+        Line("the servers restart in turn: delay, s", "failover", failover.RESTART, GO),
+        Line(f"only 429s for {failover.FULL.rejection} s: delay, s", "failover", failover.REJECTED, GO),
+        Line("haproxy cuts idle connections: delay, s", "failover", failover.IDLE, GO),
+        Line("haproxy cuts idle connections: full lists", "failover", failover.RELISTS, None),
+        Line("nothing happens: requests per watch and minute", "failover", failover.REQUESTS, None),
+        Line("the old leader works for, s", "official", two_leaders.OLD_LEADER, OFFICIAL),
+        Line("the new leader starts after, s", "official", two_leaders.SUCCESSOR, OFFICIAL),
+        Line("time with two leaders, s", "official", two_leaders.TWO_LEADERS, None),
+    ],
+    """
+    Keep the default timeouts, and run the load balancer of your API servers in TCP mode.
+    """,
+)
+QUESTIONS = (COST, REACTION, CACHE, FAILURE)
+TABLES = tuple(dict.fromkeys(line.table for question in QUESTIONS for line in question.lines))
+"""The names of the measurements that the page needs."""
+
+METHOD = """
+`make bench` writes this page, and prints each measurement with its method and further figures. It needs Go and
+haproxy. `make bench BENCH_ARGS=--help` lists the measurements that run only on request.
+[Performance](performance.md) explains the results.
+
+The clients and the servers ({servers}) shared {machine}. etcd did not wait for its disk, and no operator logged its
+successes. MB means MiB. The versions were {builds}.
+"""
+
+
+def markdown(tables: Mapping[str, Table], machine: str) -> str:
+    """Return the page. `tables` has the measurements by their names in `TABLES`."""
+    parts = ["# Benchmarks", paragraph(INTRODUCTION)]
+    for question in QUESTIONS:
+        rows = [[line.label, *_cells(tables[line.table], line, question.libraries)] for line in question.lines]
+        parts += [f"## {question.title}", paragraph(question.about), grid(["", *question.libraries], rows)]
+        parts.append(paragraph(f"**Advice:** {question.advice}"))
+    builds = {row.partition(",")[0]: build for table in tables.values() for row, build in table.builds.items()}
+    method = METHOD.format(
+        servers="; ".join(dict.fromkeys(table.servers for table in tables.values())),
+        machine=machine,
+        builds=", ".join(f"{library} ({build})" for library, build in builds.items()),
+    )
+    parts += ["## How we measured", *map(paragraph, method.split("\n\n"))]
+    parts.append("\n".join(f"- {table.stamp}" for table in tables.values()))
+    return "\n\n".join(parts) + "\n"
+
+
+def cell(table: Table, row: str, column: str, base: str | None) -> str:
+    """Return a row's median and its ratio to the row `base`. The range is that of the ratio, if there is a ratio."""
+    if not (values := table.values(row, column)):
+        return "not measured" if row in table.missing else ""
+    if row == base:
+        return _median(values)
+    if base is not None and (ratios := table.values(row, column, base)):
+        return f"{_median(values)}<br>**{_median(ratios)}×**{_range(ratios)}"
+    return _median(values) + _range(values)
+
+
+def _cells(table: Table, line: Line, libraries: Sequence[str]) -> list[str]:
+    base = line.base and line.base + line.variant
+    return [cell(table, library + line.variant, line.column, base) for library in libraries]
+
+
+def _median(values: Sequence[float]) -> str:
+    return number(statistics.median(values), digits=2)
+
+
+def _range(values: Sequence[float]) -> str:
+    least, most = number(min(values), digits=2), number(max(values), digits=2)
+    return "" if least == most else f" ({least}–{most})"
