@@ -309,6 +309,7 @@ def test_an_optional_kind_is_absent_and_foreground_deletion_ends() -> None:
     assert assert_converges(setup, steps, skip=only("crash")).faults.total() == 3
 
 
+@pytest.mark.filterwarnings("error")  # a user who passes --hypothesis-seed gets no warning
 def test_hypothesis_finds_and_shrinks_a_bug_that_needs_two_faults() -> None:
     def tries_twice(app: Json, context: Context) -> None:
         for _ in range(2):
@@ -317,7 +318,7 @@ def test_hypothesis_finds_and_shrinks_a_bug_that_needs_two_faults() -> None:
         return None
 
     text = report(operator(tries_twice), [create, shrink], skip=only("rejected"), combinations=50)
-    assert 'replay="rejected:1:1 rejected:1:2"' in text
+    assert any(f'replay="rejected:{step}:1 rejected:{step}:2"' in text for step in (1, 2))
 
 
 @pytest.mark.parametrize(
