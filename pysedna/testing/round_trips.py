@@ -6,6 +6,7 @@ import json
 import operator
 from collections.abc import Callable, Mapping
 from difflib import get_close_matches
+from random import Random
 from typing import TYPE_CHECKING, Any
 
 from informers import Json, kind_of
@@ -80,14 +81,13 @@ class _RoundTrip:
 
         options = settings(
             max_examples=max_examples,
-            derandomize=True,
             database=None,
             deadline=None,
             phases=[Phase.generate, Phase.shrink],
             suppress_health_check=list(HealthCheck),
         )
         try:
-            return find(self._objects(overrides), self._fails, settings=options)
+            return find(self._objects(overrides), self._fails, settings=options, random=Random(0))
         except errors.NoSuchExample:
             return None
         except errors.Unsatisfiable:

@@ -4,7 +4,7 @@ That command selects the tests that are marked `hypothesis`, and gives them a ne
 functions with `@given` and on the `TestCase` of a state machine, but it cannot see a search that a test starts in its
 body. So this plugin watches for the start of each search, and fails the test if the marker is missing.
 
-A search with `derandomize=True` ignores the seed, and therefore needs no marker.
+A search with `derandomize=True` or with a seed of its own ignores that seed, and therefore needs no marker.
 """
 
 from collections.abc import Callable, Generator
@@ -40,7 +40,9 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     get_random = core.get_random_for_wrapped_test
 
     def get_random_if_marked(test: Callable[..., Any], search: Any) -> Random:
-        if item.get_closest_marker("hypothesis") is None and not search._hypothesis_internal_use_settings.derandomize:
+        has_seed = search._hypothesis_internal_use_seed is not None
+        is_fixed = has_seed or search._hypothesis_internal_use_settings.derandomize
+        if item.get_closest_marker("hypothesis") is None and not is_fixed:
             pytest.fail(MARKER_IS_MISSING, pytrace=False)
         return get_random(test, search)
 

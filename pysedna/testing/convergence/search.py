@@ -9,6 +9,7 @@ import math
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from fnmatch import fnmatchcase
+from random import Random
 from typing import Any
 
 from informers.support import describe_exception
@@ -212,10 +213,10 @@ class Search:
             for reference in references
             if (faults := self._faults(reference))
         ]
-        options = settings(max_examples=examples, deadline=None, database=None, derandomize=True)
+        options = settings(max_examples=examples, deadline=None, database=None)
         try:
             failure = choices and attempt(
-                find(strategies.one_of(choices), lambda each: bool(attempt(each)), settings=options)
+                find(strategies.one_of(choices), lambda each: bool(attempt(each)), settings=options, random=Random(0))
             )
         except NoSuchExample:
             return
