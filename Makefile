@@ -19,11 +19,12 @@ CLANG ?= clang-14
 LLVM_STRIP ?= llvm-strip-14
 
 BIN := $(VENV)/bin
+CONSTRAINTS := constraints.txt
 # Each target installs only the extra of setup.cfg that it needs.
 INSTALLED := $(VENV)/.installed-test
 # Nothing is downloaded if KUBEBUILDER_ASSETS has a whole control plane.
 CONTROL_PLANE := $(if $(wildcard $(KUBEBUILDER_ASSETS)/kube-controller-manager),$(INSTALLED),kube)
-PIP := $(BIN)/python -m pip --disable-pip-version-check install --quiet --constraint constraints.txt
+PIP := $(BIN)/python -m pip --disable-pip-version-check install --quiet --constraint $(CONSTRAINTS)
 MYPY_FOR = $(BIN)/mypy --platform $(1) --cache-dir .mypy_cache/$(1) --no-warn-unreachable --no-warn-unused-ignores
 PYTEST = PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --numprocesses auto --dist worksteal
 # Arguments for echo that print NAME="value" for each of the variables $(1) that is set.
@@ -38,7 +39,7 @@ COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-di
 # Some tests start many interpreters: without bytecode each would compile every module again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo demo-controller demo-partition demo-llm test-llm test test-all test-properties soak kube test-kube test-matrix test-lower-bounds test-releases test-fleet test-platform test-e2e bench coverage format lint lint-workflows docs protocol bpf check-bpf dist clean
+.PHONY: help demo demo-controller demo-partition demo-llm test-llm test test-all test-properties soak kube test-kube test-matrix test-lower-bounds test-unpinned test-releases test-fleet test-platform test-e2e bench coverage format lint lint-workflows docs protocol bpf check-bpf dist clean
 
 help:
 	@awk -F ':.*## ' '/^##@/ {print gap substr($$0, 5) ":"; gap = "\n"} \
@@ -129,6 +130,10 @@ test-python-%:  ## run `make test` on this version of Python from conda-forge
 
 test-lower-bounds: .venv-lowest/.installed  ## run `make test` on Python 3.11 with the oldest dependencies that setup.cfg allows
 	@$(MAKE) --no-print-directory test VENV=.venv-lowest INSTALLED=$<
+
+test-unpinned:  ## run `make test` with the newest dependencies that setup.cfg allows
+	rm -rf .venv-unpinned
+	@$(MAKE) --no-print-directory test VENV=.venv-unpinned CONSTRAINTS=/dev/null
 
 soak: $(CONTROL_PLANE)  ## run the property tests with new seeds, then Sedna kinds, reconcilers, StatefulSets and elections under faults (as root; SOAK_ARGS=1-1000)
 	@$(MAKE) --no-print-directory test-properties JOBS_EXAMPLES=50 CHILDREN_EXAMPLES=2000 PYTEST_ARGS="--timeout 3600 $(PYTEST_ARGS)"

@@ -22,6 +22,7 @@ jobs:
           - test-python-3.12
           - test-python-3.14
           - test-lower-bounds
+          - test-unpinned
     steps:
       - uses: actions/checkout@v4
         with: {persist-credentials: false}
