@@ -57,7 +57,7 @@ def _active_containers(status: Mapping[str, Any]) -> list[dict[str, Any]]:
     """Return the trimmed statuses of all running containers, and of at most one waiting container."""
     statuses = [each for key in STATUS_KEYS for each in status.get(key) or ()]
     running, waiting = (
-        [_pick(each, "name", "containerID") | {"state": {state: {}}} for each in statuses if _is_in(each, state)]
+        [{**_pick(each, "name", "containerID"), "state": {state: {}}} for each in statuses if _is_in(each, state)]
         for state in ("running", "waiting")
     )
     return running + waiting[:1]

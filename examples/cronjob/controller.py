@@ -105,12 +105,14 @@ def validate(cron: CronJob, request: AdmissionRequest[CronJob]) -> None:
 
 
 def to_v1(cron: CronJobV2) -> CronJob:
-    fields = msgspec.structs.asdict(cron.spec) | {"schedule": " ".join(msgspec.structs.astuple(cron.spec.schedule))}
+    fields = msgspec.structs.asdict(cron.spec)
+    fields["schedule"] = " ".join(msgspec.structs.astuple(cron.spec.schedule))
     return CronJob(spec=CronJobSpec(**fields), status=cron.status)
 
 
 def to_v2(cron: CronJob) -> CronJobV2:
-    fields = msgspec.structs.asdict(cron.spec) | {"schedule": Schedule(*cron.spec.schedule.split())}
+    fields = msgspec.structs.asdict(cron.spec)
+    fields["schedule"] = Schedule(*cron.spec.schedule.split())
     return CronJobV2(spec=CronJobSpecV2(**fields), status=cron.status)
 
 

@@ -140,7 +140,7 @@ def _convert_enum(schema: Json, path: str) -> None:
 def _convert_constraints(schema: Json, path: str) -> None:
     for limit, flag, stricter in (("minimum", "exclusiveMinimum", max), ("maximum", "exclusiveMaximum", min)):
         if not isinstance(schema.get(flag, False), bool):  # OpenAPI v3.0 has a flag where JSON Schema has a number
-            schema[limit] = stricter(schema[flag], schema.get(limit, schema[flag]))
+            schema[limit] = stricter(schema[name] for name in (flag, limit) if name in schema)
             schema[flag] = schema[limit] == schema[flag]
     if "format" in schema and schema.get("type") == "string":
         # kube-apiserver 1.34 wrongly accepts a list as the value of a string field that has a format. As a workaround,

@@ -345,7 +345,7 @@ def _desired_fields(value: Any, fields: Json, stored: Any) -> Json:
     for member, below in fields.items():
         if (part := part_of(value, member)) is not None:
             present = part_of(stored, member)
-            inner = _desired_fields(part, below, present) | ({".": {}} if member.startswith("k:") else {})
+            inner: Json = _desired_fields(part, below, present) | ({".": {}} if member.startswith("k:") else {})
             if inner or (not below and part == present):
                 result[member] = inner
     return result
@@ -355,7 +355,7 @@ def _inheritable(fields: Json) -> Json:
     result = {}
     for member, below in fields.items():
         if member not in _NOT_INHERITED and member != ".":
-            inner = _inheritable(below) | ({".": {}} if member.startswith("k:") and "." in below else {})
+            inner: Json = _inheritable(below) | ({".": {}} if member.startswith("k:") and "." in below else {})
             if inner or below.keys() <= {"."}:
                 result[member] = inner
     return result

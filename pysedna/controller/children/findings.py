@@ -76,4 +76,5 @@ def fingerprint(child: object, encoded: bytes, of_owner: bytes) -> Hashable:
     :param encoded: the JSON of `child`, or the identity of a stored child that was passed back
     :param of_owner: the result of `owner_inputs`
     """
-    return type(child), hashlib.sha256(of_owner + encoded).digest()
+    child_class: type = type(child)
+    return child_class, hashlib.sha256(of_owner + encoded).digest()

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from informers import Event, GroupVersionKind, LabelSelector, Object, ObjectKey, kind_of
 from informers.objects import TRAITS
@@ -218,7 +218,7 @@ class OwnedKinds:
             "" if self._adopt else f"{tracking.CONTROLLER}={self._reconciler}",
             str(child.label_selector or ""),
         ]
-        options = child.keywords() | {
+        options: dict[str, Any] = child.keywords() | {
             "label_selector": ",".join(filter(None, selectors)) or None,
             "managed_fields": True,
         }

@@ -161,13 +161,13 @@ class ManagerView:
         fetched from the API server.
         """
         edited = {(job.uid, job.generation): job for job, _ in pairs if has_new_spec(job)}
-        self._edits = {version: at for version, at in self._edits.items() if version in edited}
+        self._edits = {edit: at for edit, at in self._edits.items() if edit in edited}
         with suppress(InformersError):
-            for version in [version for version in edited if may_ask and version not in self._edits][:EDITS]:
-                job = edited[version]
+            for edit in [edit for edit in edited if may_ask and edit not in self._edits][:EDITS]:
+                job = edited[edit]
                 resource = self._manager.client.resource(job.api_version, job.kind).with_managed_fields()
-                self._edits[version] = edit_time(resource.get(job.key, timeout=BRIEFLY))
-        times = {f"{edited[version].kind}/{edited[version].key}": at for version, at in self._edits.items()}
+                self._edits[edit] = edit_time(resource.get(job.key, timeout=BRIEFLY))
+        times = {f"{edited[edit].kind}/{edited[edit].key}": at for edit, at in self._edits.items()}
         return tuple(replace(job, edited=times[job.id]) if job.id in times else job for job in jobs)
 
     def _jobs(self, pairs: Pairs, now: float, *, may_ask: bool) -> tuple[Job, ...]:
