@@ -25,7 +25,6 @@ LOW_LEVEL_EXAMPLES = {
     "fastapi_service.py",
     "official_client.py",
     "pod_queue.py",
-    "pod_watcher.py",
     "sample_controller",
     "work_queue.py",
 }

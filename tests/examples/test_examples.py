@@ -75,34 +75,12 @@ def test_the_work_queue_example_deduplicates_retries_and_drains() -> None:
 
 
 @pytest.mark.slow
-def test_the_pod_watcher_example_prints_pods_until_they_run() -> None:
-    with started("pod_watcher.py") as process:
-        lines = read_until(process, ["-> Running on node-1"] * 3)
-        assert any(line.startswith(("added default/web-", "found default/web-")) for line in lines)
-
-
-@pytest.mark.slow
 def test_the_example_of_the_readme_reports_a_pod_until_it_is_deleted() -> None:
     with started("pod_queue.py") as process:
         hint, *_ = read_until(process, ["default/web is Running"])
         with Client.from_kubeconfig(hint.split()[3]) as client:
             client.resource("v1", "Pod").delete("default/web")
         read_until(process, ["default/web is deleted"])
-
-
-@pytest.mark.slow
-def test_the_pod_watcher_runs_on_any_kubeconfig(tmp_path: Path) -> None:
-    kubeconfig = tmp_path / "config"
-    words = ["localcluster", "--kubeconfig-out", str(kubeconfig), "--log-level", "error"]
-    with subprocess.Popen([sys.executable, "-m", "pysedna", *words], stdout=subprocess.PIPE, text=True) as server:
-        try:
-            assert server.stdout is not None
-            assert "listening" in server.stdout.readline()
-            with started("pod_watcher.py", str(kubeconfig)) as process:
-                make_pod(str(kubeconfig))
-                read_until(process, ["default/alone"])
-        finally:
-            server.terminate()
 
 
 @pytest.mark.slow
