@@ -175,8 +175,8 @@ def run_queue_test(program: str, name: str) -> None:
 
 @pytest.mark.slow
 def test_the_queues_that_are_shown_pass_the_state_machine_and_the_planted_bug_is_reported_as_shown() -> None:
-    page = (ROOT / "docs/internals/workqueue.md").read_text()
-    subclass, small = python_blocks(page.partition("## Check your own queue")[2])
+    page = (ROOT / "docs/reference/check-a-queue.md").read_text()
+    subclass, small = python_blocks(page)
     run_queue_test(subclass, "TestMyQueue")
     run_queue_test(small, "TestSmallQueue")
     with pytest.raises(RuleBroken) as failure:
