@@ -82,7 +82,7 @@ class Declarations:
 
         The functions run on several threads at once, may be called repeatedly for one write, and must have no side
         effects. An exception denies the request. The functions are not called for subresources such as status and
-        scale, or for an update that only removes finalizers from an object that is being deleted.
+        scale, or for an update that only removes finalizers.
 
         :param kind: a model class, or (api_version, kind). With a pair, the functions get dicts
         :param default: a mutating webhook, which changes the object in place. Only the function's own changes are

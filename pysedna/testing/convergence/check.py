@@ -59,7 +59,7 @@ def assert_converges(
     never appeared or never became ready. Some fields, such as ``status.lastUpgrade``, seem to describe a past event,
     and may therefore legitimately differ between runs. A difference in such a field only causes a warning.
 
-    The ``localcluster`` extra must be installed. While the check runs, `time.time` and `datetime.now` return simulated
+    The ``testing`` extra must be installed. While the check runs, `time.time` and `datetime.now` return simulated
     time in the whole process.
 
     >>> def setup(manager):

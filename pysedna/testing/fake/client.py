@@ -28,7 +28,7 @@ class FakeClient(Client):
     """A client of a cluster that contains only `objects`, like controller-runtime's ``pkg/client/fake``.
 
     Defaults, validation, patches and subresources are implemented by the same code as in
-    `pysedna.testing.cluster.LocalCluster`, so this class needs the extra ``localcluster``. Unlike in a `LocalCluster`,
+    `pysedna.testing.cluster.LocalCluster`, so this class needs the extra ``testing``. Unlike in a `LocalCluster`,
     no controller runs, no webhook is called, and namespaces need not exist. UIDs and generated names are sequential,
     so that tests are reproducible.
 
