@@ -84,6 +84,15 @@ def test_the_example_of_the_readme_reports_a_pod_until_it_is_deleted() -> None:
 
 
 @pytest.mark.slow
+def test_the_example_of_the_readme_runs_on_any_kubeconfig() -> None:
+    from pysedna.testing import LocalCluster
+
+    with LocalCluster() as cluster, started("pod_queue.py", str(cluster.kubeconfig)) as process:
+        make_pod(str(cluster.kubeconfig))
+        read_until(process, ["default/alone"])
+
+
+@pytest.mark.slow
 def test_the_official_client_example_labels_the_pods_of_its_embedded_cluster() -> None:
     with started("official_client.py") as process:
         read_until(process, [f"default/web with {MEMORY_LIMIT}=set", f"default/batch with {MEMORY_LIMIT}=missing"])
