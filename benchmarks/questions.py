@@ -1,6 +1,6 @@
 """The published page: four questions of a user, each with one table of figures from the benchmarks, and with advice.
 
-The page shows every figure in which pysedna is behind another library. `make bench` prints all other figures too.
+A comparison in which pysedna is behind must stay on the page. `make bench` prints all other figures too.
 """
 
 from __future__ import annotations
@@ -50,8 +50,8 @@ class Question:
 
 INTRODUCTION = """
 We wrote the same programs with pysedna and with other libraries, and ran them on a real API server. Each cell has the
-median of several rounds, and **smaller is better**. A bold figure is the ratio to the library without a bold figure in
-that row, with the range of the rounds in brackets. Times depend on the machine, so rely on the ratios.
+median of several rounds, and **smaller is better**. A bold figure is the ratio to the row's baseline, which is the cell
+without a ratio. Brackets show the range of the rounds. Times depend on the machine, so rely on the ratios.
 """
 COST = Question(
     "What does an operator cost?",
@@ -207,4 +207,4 @@ def _median(values: Sequence[float]) -> str:
 
 def _range(values: Sequence[float]) -> str:
     least, most = number(min(values), digits=2), number(max(values), digits=2)
-    return "" if least == most else f" ({least}–{most})"
+    return "" if least == most else f" <small>({least}–{most})</small>"

@@ -33,7 +33,7 @@ highlight_language = "none"  # of blocks that do not name one, such as commands
 html_theme = "furo"
 html_title = "pysedna"
 html_copy_source = False
-html_static_path = html_css_files = ["signatures.css"]
+html_static_path = html_css_files = ["site.css"]
 
 smartquotes = False  # it would turn the -- of options into a dash
 myst_heading_anchors = 3  # the anchors that web views of repositories have, too

@@ -17,11 +17,11 @@ def taking(*seconds: float) -> Callable[[], Figures]:
 @pytest.mark.parametrize(
     ("row", "base", "text"),
     [
-        ("ours", "theirs", "3.0<br>**2.0×** (0.75–3.0)"),
+        ("ours", "theirs", "3.0<br>**2.0×** <small>(0.75–3.0)</small>"),
         ("theirs", "theirs", "3.0"),
-        ("ours", None, "3.0 (2.0–9.0)"),
+        ("ours", None, "3.0 <small>(2.0–9.0)</small>"),
         ("steady", None, "5.0"),
-        ("ours", "absent", "3.0 (2.0–9.0)"),
+        ("ours", "absent", "3.0 <small>(2.0–9.0)</small>"),
         ("absent", "theirs", "not measured"),
         ("unknown", "theirs", ""),
     ],
