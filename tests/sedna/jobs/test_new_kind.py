@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 import tomllib
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -102,10 +103,23 @@ def test_a_changed_variable_replaces_a_worker_unless_it_is_excluded(
     assert (hash_with("a") != hash_with("b")) is is_replaced
 
 
-@pytest.mark.parametrize("mistake", [{"environment": {"PART": 1}}, {"replace_on": {"parts": {1, 2}}}], ids=str)
-def test_an_error_in_the_list_of_workers_is_shown_in_the_status_and_stops_no_worker(mistake: dict[str, Any]) -> None:
-    def fails_after_an_edit(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Worker]:
-        return [replace(worker, **mistake) if job.generation > 1 else worker for worker in workers(job, options)]
+MISTAKES: dict[str, Callable[[Worker], Any]] = {
+    "for 'PART', got 1": lambda worker: [replace(worker, environment={"PART": 1})],
+    "for 'RATES', got dict": lambda worker: [replace(worker, environment={"RATES": {"initial": "0.1"}})],
+    "replace_on: expected": lambda worker: [replace(worker, replace_on={"parts": {1, 2}})],
+    "a list of Workers, got NoneType": lambda worker: None,
+    "a list of Workers, got Worker": lambda worker: worker,
+    "a list of Workers, got generator": lambda worker: (each for each in [worker]),
+    "a list of Workers, got list of list": lambda worker: [[worker]],
+    "two workers of the type 'only' have the index 0": lambda worker: [worker, replace(worker, index=0)],
+}
+
+
+@pytest.mark.parametrize("message", MISTAKES)
+def test_an_error_in_the_list_of_workers_is_shown_in_the_status_and_stops_no_worker(message: str) -> None:
+    def fails_after_an_edit(job: Job[FederatedLearningJobSpec], options: JobOptions) -> Any:
+        (worker,) = workers(job, options)
+        return MISTAKES[message](worker) if job.generation > 1 else [worker]
 
     kind = JobKind(
         name=world.FL[1], spec=FederatedLearningJobSpec, lifecycle=RunsToCompletion(), workers=fails_after_an_edit
@@ -119,5 +133,6 @@ def test_an_error_in_the_list_of_workers_is_shown_in_the_status_and_stops_no_wor
     cluster.patch(world.FL, "defects", {"spec": {"trainingWorkers": []}})
     world.settle(cluster, manager)
     status = cluster.find(world.FL, "defects")["status"]
-    assert (status["reason"], next(iter(mistake)) in status["message"]) == ("InvalidSpec", True)
+    assert status["reason"] == "InvalidSpec"
+    assert message in status["message"]
     assert cluster.all(world.POD) == [pod]

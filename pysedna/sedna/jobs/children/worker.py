@@ -8,11 +8,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 
-from informers.support import checked
+from informers.support import brief_repr, checked
 from pysedna.sedna.api import HorizontalPodAutoscaling
 from pysedna.sedna.jobs.children.labels import spec_hash
+from workqueue.arguments import Rule
+
+# `Worker` checks the values itself, so that its error can name the variable.
+_Environment = Annotated[
+    Mapping[str, str | Mapping[str, Any]], Rule("a dict", lambda value: isinstance(value, Mapping))
+]
 
 
 @checked
@@ -41,7 +47,9 @@ class Worker:
 
     :param type: the type of the worker, such as "train". It is used in the worker's name and in a label.
     :param template: the pod template of the spec, as the user wrote it.
-    :param environment: the variables that Sedna's worker library expects, except for the variables of the inputs.
+    :param environment: the variables that Sedna's worker library expects, except for the variables of the inputs. A
+        value is a string, or the `valueFrom` of a container's variable. A variable of the template with the same name
+        is overridden.
     :param inputs: the Models, Datasets and URLs that the worker reads or writes.
     :param index: the worker's number among the workers of its type, if there can be several.
     :param replicas: the number of the worker's pods, if the worker runs as a Deployment. With None, the user or an
@@ -63,12 +71,12 @@ class Worker:
         unreachable, a new pod uses the node's earlier download only if that download had the same edition.
     :param deployed: the time at which a learning job deployed the model that this worker serves.
     :param autoscaling: the limits of a HorizontalPodAutoscaler for the worker's Deployment.
-    :raises TypeError: `replace_on` has a value that is not JSON data.
+    :raises TypeError: a variable has another value, or `replace_on` has a value that is not JSON data.
     """
 
     type: str
     template: Mapping[str, Any]
-    environment: Mapping[str, str | Mapping[str, Any]]
+    environment: _Environment
     inputs: Sequence[Input]
     index: int | None = None
     replicas: int | None = None
@@ -85,6 +93,9 @@ class Worker:
     autoscaling: HorizontalPodAutoscaling | None = None
 
     def __post_init__(self) -> None:
+        for name, value in self.environment.items():
+            if not (isinstance(value, str) or _is_value_from(value)):
+                raise TypeError(f"environment: expected a string or a valueFrom for {name!r}, got {brief_repr(value)}")
         try:
             if self.replace_on:
                 spec_hash(self.replace_on)
@@ -102,6 +113,24 @@ class Worker:
         return next((input_.model for input_ in self.inputs if input_.model), "")
 
 
+def check_workers(workers: object) -> None:
+    """Raise TypeError unless `workers` is a list of Workers, and ValueError if two workers would get the same name."""
+    if not isinstance(workers, list | tuple):
+        raise TypeError(f"expected a list of Workers, got {type(workers).__name__}")
+    slots = set()
+    for worker in workers:
+        if not isinstance(worker, Worker):
+            raise TypeError(f"expected a list of Workers, got list of {type(worker).__name__}")
+        if (slot := (worker.type, worker.index or 0)) in slots:
+            raise ValueError(f"two workers of the type {slot[0]!r} have the index {slot[1]}: give each its own index")
+        slots.add(slot)
+
+
 def inputs_of(workers: Iterable[Worker]) -> list[Input]:
     """Return the inputs of all these workers."""
     return [input_ for worker in workers for input_ in worker.inputs]
+
+
+def _is_value_from(value: object) -> bool:
+    """Return whether a value has exactly one source, such as `secretKeyRef` or `fieldRef`."""
+    return isinstance(value, Mapping) and len(value) == 1 and all(str(key).endswith("Ref") for key in value)

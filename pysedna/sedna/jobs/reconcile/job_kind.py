@@ -15,7 +15,7 @@ from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children.downloader import DOWNLOADER_IMAGE
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
-from pysedna.sedna.jobs.children.worker import Worker
+from pysedna.sedna.jobs.children.worker import Worker, check_workers
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle
 
 S = TypeVar("S", bound=Base)
@@ -75,13 +75,15 @@ class JobKind(Generic[S]):
         return GroupVersionKind(self.api_version, self.name)
 
     def workers_of(self, job: Job[S], options: JobOptions) -> Sequence[Worker] | Problem:
-        """Return the workers of a job, or a Problem if the function `workers` raises.
+        """Return the workers of a job, or a Problem if the function `workers` raises or returns no valid list.
 
         :param job: a job of this kind.
         :param options: the settings of the manager.
         """
         try:
-            return self.workers(job, options)
+            workers = self.workers(job, options)
+            check_workers(workers)
         except Exception as error:  # noqa: BLE001 - a plug-in may raise anything
             _log.debug("cannot list the workers of %s %s", self.name, job.object.key, exc_info=True)
             return Problem(INVALID_SPEC, redact(f"cannot list the workers: {type(error).__name__}: {error}"))
+        return workers
