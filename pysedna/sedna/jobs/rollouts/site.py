@@ -22,9 +22,10 @@ GoingBack  the worker is ready, or fails                                        
 =========  ============================================  ==================================================
 field      is set when                                   is cleared when
 =========  ============================================  ==================================================
-`outage`   the worker is not ready, or has restarted     the worker is healthy, offline or paused
-`good`     the site is settled and healthy, or the       the first template fails before it has passed its
-           first template is ready                       trial, or the saved template is forbidden
+`outage`   the worker is not ready, has restarted, or    the worker is healthy, offline or paused
+           returns from an absence that began unhealthy
+`good`     the site is settled and healthy, or the       the first template fails before it has been
+           first template is ready                       healthy, or the saved template is forbidden
 `failure`  a trial fails, or the site is skipped during  a trial is passed, the failed template is healthy
            a trial                                       after all, or that template is no longer desired
 =========  ============================================  ==================================================
@@ -154,7 +155,8 @@ def judge(site: Site, facts: Facts, now: float) -> Site:
     if (state := facts.health.state) in ("Offline", "Paused"):
         site = _absent(site, state)
     else:
-        site = replace(site, state=state, restarts=facts.health.restarts, outage=_outage(site, facts, now))
+        outage = _outage(site, facts, now)
+        site = replace(site, state=state, restarts=facts.health.restarts, left_unhealthy=False, outage=outage)
     match site.stage:
         case OnTrial() as trial:
             site = _judge_trial(site, trial, facts, now)
@@ -306,7 +308,7 @@ def _update_good(site: Site, facts: Facts) -> Site:
     has_passed = is_first or (isinstance(site.stage, Settled) and site.is_healthy)
     if has_passed and facts.health.startup == "ready" and facts.can_save and facts.live is not None:
         good = Revision(spec_hash=facts.live, version=site.version)
-        return site if good == site.good else replace(site, good=good, is_provisional=is_first)
+        return replace(site, good=good, is_provisional=is_first)
     # An edit may have interrupted the trial of the first template, and the site may have gone back to it since.
     if site.is_provisional and site.state == "Failing" and (is_first or isinstance(site.stage, Settled)):
         return replace(site, good=None)
@@ -314,8 +316,9 @@ def _update_good(site: Site, facts: Facts) -> Site:
 
 
 def _absent(site: Site, state: State) -> Site:
-    """Return an offline or paused site. If it had an outage, its restarts count as new when the site returns."""
-    return replace(site, state=state, outage=None, restarts=site.restarts if site.outage is None else 0)
+    """Return an offline or paused site. If its worker has failed, a new outage begins when the site returns."""
+    has_failed = site.left_unhealthy or (site.outage is not None and site.outage.has_failed)
+    return replace(site, state=state, outage=None, left_unhealthy=has_failed)
 
 
 def _judge_trial(site: Site, trial: OnTrial, facts: Facts, now: float) -> Site:
@@ -430,7 +433,9 @@ def _known_revisions(site: Site, facts: Facts) -> Iterator[Revision]:
 
 def _outage(site: Site, facts: Facts, now: float) -> Outage | None:
     """Return the site's outage after the latest look at the worker. `site` has the results of the previous look."""
-    health, before = facts.health, site.outage or Outage(since=now)
+    health, before = facts.health, site.outage or Outage(since=now, has_failed=site.left_unhealthy)
+    if site.is_provisional and isinstance(site.stage, GoingBack):  # an edit has interrupted the first template's trial
+        before = replace(before, has_failed=True)
     has_restarted = health.restarts > site.restarts
     if before.ready is not None and (has_restarted or health.state != "Serving"):
         before = replace(before, ready=None, served=before.served + max(0.0, now - before.ready))

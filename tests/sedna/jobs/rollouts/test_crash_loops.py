@@ -185,6 +185,59 @@ def test_a_pause_does_not_make_a_site_in_a_crash_loop_healthy() -> None:
     fleet.until(lambda: fleet.rollout() == "1/2 Complete", 200)
 
 
+def scale_to_zero_and_back(fleet: Fleet) -> None:
+    for replicas in (0, 1):
+        fleet.pass_time(2)
+        fleet.cluster.patch(world.DEPLOYMENT, "site-0-deployment-edge", {"spec": {"replicas": replicas}})
+    fleet.pass_time(1)
+
+
+def test_a_new_pod_after_an_absence_does_not_make_a_site_in_a_crash_loop_healthy() -> None:
+    fleet = Fleet(2)
+    break_first_node(fleet, turn=3)
+    scale_to_zero_and_back(fleet)
+    fleet.ship("v2")
+    fleet.until(lambda: fleet.rollout() == "1/2 Complete", 200)
+
+
+def test_a_new_pod_after_an_absence_does_not_make_a_failed_first_template_good() -> None:
+    fleet = Fleet(0)
+    fleet.add_site(0, containers=[make.container(image="brief:1")])
+    fleet.pass_time(100)
+    scale_to_zero_and_back(fleet)
+    fleet.pass_time(100)
+    fleet.edit_site(0, image="brief:2")
+    fleet.pass_time(100)
+    assert image(fleet) == "brief:2"
+
+
+def test_a_healthy_site_gets_its_place_at_once_after_an_absence() -> None:
+    fleet = Fleet(1)
+    scale_to_zero_and_back(fleet)
+    fleet.ship("v2")
+    fleet.pass_time(5)
+    assert models(fleet) == ["v2"]
+
+
+@pytest.mark.parametrize("seconds", [1, 30], ids=["undone before its failure", "undone after its failure"])
+@pytest.mark.parametrize(("first", "result"), [("worker:1", "worker:1"), ("brief:1", "crash:3")])
+def test_a_first_template_whose_trial_was_interrupted_stays_good_only_if_it_stays_ready(
+    first: str, result: str, seconds: float
+) -> None:
+    fleet = Fleet(0)
+    fleet.add_site(0, containers=[make.container(image=first)])
+    fleet.pass_time(2)
+    fleet.edit_site(0, image="brief:2")
+    fleet.pass_time(seconds)
+    fleet.edit_site(0, image=first)
+    fleet.pass_time(50)
+    crash(fleet, 0)
+    fleet.pass_time(40)
+    fleet.edit_site(0, image="crash:3")
+    fleet.pass_time(100)
+    assert image(fleet) == result
+
+
 def test_the_model_has_the_command_that_repeats_an_edit_at_a_site_that_stays_down() -> None:
     fleet = Fleet(1)
     break_first_node(fleet, turn=4)
