@@ -122,7 +122,7 @@ def test_a_worker_that_must_stop_first_is_replaced_after_the_download(
     scene.manager.restart()
     scene.work()
     assert {pod["metadata"]["uid"] for name, pod in scene.pods().items() if name != download} == before
-    assert "the new model is being downloaded" in str(scene.status())
+    assert "the model is being downloaded" in str(scene.status())
     scene.set_status(download, phase="Succeeded")
     assert (scene.urls(worker), scene.downloads()) == ({new}, {})
 

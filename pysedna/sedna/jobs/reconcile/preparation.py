@@ -181,7 +181,7 @@ class _Step(NamedTuple):
 def _step(workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot, dry_run: DryRun, run: int) -> _Step:
     build = partial(download_pod, snapshot.job, workload, storage, node, run=run)
     name, observed = build()["metadata"]["name"], snapshot.observed
-    doing = "the new model is being downloaded" if storage.init_containers else "the node is being prepared"
+    doing = "the model is being downloaded" if storage.init_containers else "the node is being prepared"
     downloading = Problem(DOWNLOADING, f"see the {'log' if storage.init_containers else 'events'} of pod {name}")
     if (pod := observed.download_pods.get(name)) is None:
         if isinstance(smallest := _smallest(build, dry_run), Problem):
