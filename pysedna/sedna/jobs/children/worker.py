@@ -71,7 +71,7 @@ class Worker:
         unreachable, a new pod uses the node's earlier download only if that download had the same edition.
     :param deployed: the time at which a learning job deployed the model that this worker serves.
     :param autoscaling: the limits of a HorizontalPodAutoscaler for the worker's Deployment.
-    :raises TypeError: a variable has another value, or `replace_on` has a value that is not JSON data.
+    :raises TypeError: a variable is neither a string nor a `valueFrom`, or a value in `replace_on` is not JSON data.
     """
 
     type: str
