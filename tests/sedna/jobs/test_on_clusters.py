@@ -14,6 +14,7 @@ from informers.errors import InformersError
 from pysedna.controller import Manager
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import feature_extraction, federated_learning, joint_inference, reid
+from pysedna.sedna.jobs.rollouts.site import MIN_READY
 from pysedna.testing.cluster.controllers import setup_nodes
 from tests.sedna.jobs import make
 from tests.sedna.jobs.recording_sink import RecordingSink
@@ -238,6 +239,8 @@ def test_a_new_model_is_rolled_out_even_if_the_node_has_no_room_for_two(cluster:
 
     for manifest in (make.model("little"), make.model("big"), make.inference_manifest()):
         story.create(manifest)
+    # The site will be down, and then waits for its place until the worker has stayed ready for this long.
+    services.patch(key, {"metadata": {"annotations": {MIN_READY: "1"}}})
     with running(global_manager(cluster.client, namespace, "manager", RecordingSink())):
         eventually(lambda: (services.get(key).get("status") or {}).get("active") == 2, timeout=PATIENCE)
         (old,) = story.running(cloud)
