@@ -22,8 +22,10 @@ GoingBack  the worker is ready, or fails                                        
 =========  ============================================  ==================================================
 field      is set when                                   is cleared when
 =========  ============================================  ==================================================
-`outage`   the worker is not ready, has restarted, or    the worker is healthy, offline or paused
-           returns from an absence that began unhealthy
+`outage`   the worker is not ready, has restarted, had   the worker is healthy, offline or paused
+           failed before it went offline or was paused,
+           or goes back to a first template that has
+           never been healthy
 `good`     the site is settled and healthy, or the       the first template fails before it has been
            first template is ready                       healthy, or the saved template is forbidden
 `failure`  a trial fails, or the site is skipped during  a trial is passed, the failed template is healthy
