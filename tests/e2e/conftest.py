@@ -13,6 +13,12 @@ SECOND_GUEST = ("test_leaks", "test_map")
 """A guest uses one core, so `make test-e2e` runs two. These modules take about as long as all others."""
 
 
+def pytest_configure() -> None:
+    # In a fixture, this check would run in a worker of xdist, which drops the reason for an exit.
+    if problem := what_is_missing():
+        raise pytest.UsageError(problem)
+
+
 def pytest_itemcollected(item: pytest.Item) -> None:
     item.add_marker(pytest.mark.xdist_group("second" if item.path.stem in SECOND_GUEST else "first"))
     item.add_marker(pytest.mark.e2e)
@@ -21,9 +27,6 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 
 @pytest.fixture(scope="session")
 def node(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Iterator[Node]:
-    if problem := what_is_missing():
-        pytest.exit(problem, returncode=pytest.ExitCode.USAGE_ERROR)
-
     def report(message: str) -> None:
         with pytestconfig.pluginmanager.getplugin("capturemanager").global_and_fixture_disabled():
             print(f"\n{message} ", end="", file=sys.stderr, flush=True)  # xdist discards a worker's stdout
