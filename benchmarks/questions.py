@@ -59,7 +59,9 @@ COST = Question(
     An operator with four workers gives each of {operators.COUNT} objects a ConfigMap, a Secret and a status. The API
     server is on the same machine. "pysedna" and "pysedna, async" use a `Manager`. "pysedna, informers" and "client-go"
     are the same controller, made of informers, listers and a work queue. "apply" means server-side apply, which a
-    `Manager` uses too. The CPU time does not include the start. The last rows are about one job with many pods.
+    `Manager` uses too. Only pysedna turns off the API server's check for duplicate keys in a request. The CPU time does
+    not include the start. kopf's memory and restart include the import of the official client. The last rows are about
+    one job with many pods.
     """,
     (GO, GO_APPLY, CLIENT_GO, OURS_PLAIN, OURS, OURS_ASYNC, KOPF),
     [
@@ -107,7 +109,8 @@ CACHE = Question(
     """
     An informer lists 5,000 pods of about 7 KB each, and the program then reads five values of each pod. client-go and
     the official Python client decode every pod at once. pysedna drops `managedFields`, which are half of each pod,
-    compresses the rest, and decodes a field when you read it. The memory per pod is measured with 20,000 pods.
+    compresses the rest, and decodes a field when you read it. The other libraries keep `managedFields` here, although
+    client-go can drop them with a transform function. The memory per pod is measured with 20,000 pods.
     """,
     (CLIENT_GO, GO_LIST, OURS, OFFICIAL, DICTS),
     [
@@ -133,8 +136,9 @@ FAILURE = Question(
     f"""
     Three API servers run behind haproxy. A *delay* is the worst time from an edit until its status is written, and
     {failover.FULL.longest_delay} s means that we stopped waiting. In HTTP mode, haproxy answers a client's pings
-    itself, and so hides a hung server. In the last three rows, the connection of a leader goes silent for 60 s, and its
-    Lease lasts {two_leaders.LEASE_DURATION} s. All libraries have their default timeouts.
+    itself, and so hides a hung server. The watches in that row have already received a bookmark; without one, pysedna
+    can need ten minutes. In the last three rows, the connection of a leader goes silent for 60 s, and its Lease lasts
+    {two_leaders.LEASE_DURATION} s. All libraries have their default timeouts.
     """,
     (GO, OURS, OFFICIAL),
     [
@@ -150,7 +154,8 @@ FAILURE = Question(
         Line("time with two leaders, s", "official", two_leaders.TWO_LEADERS, None),
     ],
     """
-    Keep the default timeouts, and run the load balancer of your API servers in TCP mode.
+    Run the load balancer of your API servers in TCP mode, or else
+    [shorten the watches](informers.md#behind-a-proxy).
     """,
 )
 QUESTIONS = (COST, REACTION, CACHE, FAILURE)
