@@ -51,7 +51,8 @@ class Question:
 INTRODUCTION = """
 We wrote the same programs with pysedna and with other libraries, and ran them on a real API server. Each cell has the
 median of several rounds, and **smaller is better**. A bold figure is the ratio to the row's baseline, which is the cell
-without a ratio. Brackets show the range of the rounds. Times depend on the machine, so rely on the ratios.
+without a ratio. Brackets show the range of the rounds. Times depend on the machine, so rely on the ratios. A ratio from
+another run can lie outside these brackets.
 """
 COST = Question(
     "What does an operator cost?",
@@ -138,7 +139,8 @@ FAILURE = Question(
     {failover.FULL.longest_delay} s means that we stopped waiting. In HTTP mode, haproxy answers a client's pings
     itself, and so hides a hung server. The watches in that row have already received a bookmark; without one, pysedna
     can need ten minutes. In the last three rows, the connection of a leader goes silent for 60 s, and its Lease lasts
-    {two_leaders.LEASE_DURATION} s. All libraries have their default timeouts.
+    {two_leaders.LEASE_DURATION} s. All libraries have their default timeouts. When the servers restart, the delay of
+    pysedna varies between runs, from almost nothing to about 3 s.
     """,
     (GO, OURS, OFFICIAL),
     [
