@@ -140,7 +140,7 @@ FAILURE = Question(
     itself, and so hides a hung server. The watches in that row have already received a bookmark; without one, pysedna
     can need ten minutes. In the last three rows, the connection of a leader goes silent for 60 s, and its Lease lasts
     {two_leaders.LEASE_DURATION} s. All libraries have their default timeouts. When the servers restart, the delay of
-    pysedna varies between runs, from almost nothing to about 3 s.
+    pysedna varies between runs, from almost nothing to several seconds.
     """,
     (GO, OURS, OFFICIAL),
     [
