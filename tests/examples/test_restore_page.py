@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.kube, pytest.mark.skipif(shutil.which("jq") is None, r
 
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs/howto/back-up-and-restore.md").read_text()
-BACK_UP, RETAIN, FREE_VOLUMES, RESTORE = re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL)
+BACK_UP, RETAIN, FREE_VOLUMES, RESTORE, RECOVER_PASSWORD = re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL)
 SHOP, CLAIM = ObjectKey("shop", "books"), ObjectKey("shop", "data-books-db-0")
 
 
@@ -53,5 +53,14 @@ def test_a_restored_shop_has_its_old_password_and_its_old_volume(tmp_path: Path)
 
         claims.wait_until(CLAIM, lambda claim: phase(claim) in ("Bound", "Lost"), timeout=TIMEOUT)
         assert (phase(claims.get(CLAIM)), claims.get(CLAIM)["spec"]["volumeName"]) == ("Bound", volume)
+        assert secrets.get(SHOP)["data"] == password
+        assert secrets.get(SHOP).annotations["pysedna.io/owner-uid"] == shops.get(SHOP).metadata.uid
+
+        follow("kubectl delete shops.example.com,secrets,services,statefulsets,pods --all --namespace shop")
+        shops.create({"metadata": {"name": "books", "namespace": "shop"}, "spec": {"image": "shop:1"}})
+        reconcile_beside_controllers(example["setup"], client, SHOP)
+        assert secrets.get(SHOP)["data"] != password, "the owner came back before its Secret"
+        follow(RECOVER_PASSWORD)
+        reconcile_beside_controllers(example["setup"], client, SHOP)
         assert secrets.get(SHOP)["data"] == password
         assert secrets.get(SHOP).annotations["pysedna.io/owner-uid"] == shops.get(SHOP).metadata.uid
