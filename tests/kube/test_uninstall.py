@@ -134,6 +134,16 @@ def test_removing_the_operator_keeps_objects_children_and_other_finalizers(opera
     operator.follow(REMOVE_FINALIZER.replace("RECONCILER", "other"))
 
 
+@pytest.mark.usefixtures("jq")
+def test_an_object_can_still_be_applied_after_its_finalizer_is_removed(operator: Operator) -> None:
+    manifest = {"apiVersion": f"{operator.group}/v1", "kind": "Backup", "metadata": {"name": "a"}}
+    operator.close()
+    operator.kubectl("apply", "-f", "-", stdin=manifest)
+    operator.follow(REMOVE_FINALIZER)
+    operator.kubectl("apply", "-f", "-", stdin=manifest)
+    assert not operator.backup().finalizers
+
+
 def test_installing_again_ends_a_stuck_uninstall(operator: Operator) -> None:
     operator.close()
     operator.follow("kubectl delete -k manifests --wait=false")
