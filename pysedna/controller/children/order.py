@@ -10,6 +10,7 @@ import enum
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
+from informers.objects import TRAITS
 from pysedna.controller.children.tracking import ChildId
 
 T = TypeVar("T")
@@ -35,11 +36,15 @@ _KINDS = {
     "ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration",
 }
 _WAVES = {kind: wave for wave, kinds in _KINDS.items() for kind in kinds.split()}
+_BUILT_IN_GROUPS = frozenset(api_version.rpartition("/")[0] for api_version, _ in TRAITS)
 
 
 def is_custom_group(group: str) -> bool:
-    """Return whether an API group is a custom group, rather than a group that Kubernetes reserves."""
-    return "." in group and not group.endswith(".k8s.io")
+    """Return whether an API group is a custom group, rather than a group that the API server has built in.
+
+    The suffix ".k8s.io" does not tell, because the kinds of the Gateway API, for example, are defined by CRDs.
+    """
+    return "." in group and group not in _BUILT_IN_GROUPS
 
 
 def defined_kind(crd: Mapping[str, Any]) -> tuple[str, str] | None:
