@@ -141,6 +141,10 @@ class KindRules:
         :param outcomes: the outcomes of the children of this kind that are still desired
         """
 
+    def after_opt_out(self) -> None:
+        """Clean up this kind's annotation on an owner that has opted out, after its children have been pruned."""
+        self.after_prune(())
+
     def after_deletion(self, is_cascade: Callable[[], bool]) -> None:
         """Clean up the objects that are listed in this kind's annotation on the owner.
 

@@ -93,6 +93,10 @@ class SecretRules(KindRules):
         kept = [f"{key}={uid}" for key, uid in sorted(uids.items()) if key in generated or not is_complete]
         self._owner.annotate(annotation, " ".join(kept))
 
+    def after_opt_out(self) -> None:
+        """Remove the annotation with the uids of the Secrets. The next opt-in records the uids again."""
+        self._owner.annotate(self.record_prefix + self._owner.engine.name, "")
+
     def _admitted_data(self, child: Desired) -> Json:
         """Return the data that the server would store for `child`, as found by a dry-run creation.
 
