@@ -507,6 +507,15 @@ def test_held_pods_are_pruned_like_their_stateful_set(plane: ControlPlane, is_in
     assert (saved_revision(db) is None, not db.get().annotations) == (prune, prune)
 
 
+def test_an_opt_out_in_the_gap_leaves_no_pod_of_an_add_on_behind(plane: ControlPlane) -> None:
+    db = Database(plane)
+    db.stop_in_the_gap(REPLACED)
+    assert not db.get().finalizers
+    db.reconcile(naming([REPLACED]), Owns(STATEFUL_SET, replace=True), add_on=True, manages=lambda obj: False)
+    assert (db.uids(POD), db.uids(CLAIM)) == (set(), db.claims)
+    assert (saved_revision(db), db.get().annotations) == (None, {})
+
+
 @pytest.mark.parametrize("cascade", [True, False], ids=["a cascade", "doubt"])
 def test_held_pods_in_another_namespace_go_with_their_owner_only_after_a_cascade(
     plane: ControlPlane, caplog: pytest.LogCaptureFixture, cascade: bool

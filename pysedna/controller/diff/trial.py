@@ -44,7 +44,7 @@ class Trial:
         handler, obj = controller.reconciler, self.obj
         attempt.seen_secrets.add(controller.kind, obj)
         if obj.deletion_timestamp is not None:
-            if not isinstance(handler, ObjectReconciler) or handler.spec.is_finalizing(obj):
+            if not isinstance(handler, ObjectReconciler) or handler.is_finalizing(obj):
                 raise ControllerError("it is being deleted, and a dry run does not finalize")
         elif isinstance(handler, ObjectReconciler):
             self._reconcile_object(handler, attempt)

@@ -27,8 +27,8 @@ def _changed(event: Event, read: Callable[[Object], Any]) -> bool:
 def generation_changed(event: Event) -> bool:
     """Drop updates that leave the spec unchanged, such as edits of status, labels, annotations, finalizers or owners.
 
-    This is controller-runtime's ``GenerationChangedPredicate``. Some kinds, such as ConfigMap, have no generation. For
-    these kinds, the predicate drops an update even if it changes the object's content.
+    This is controller-runtime's ``GenerationChangedPredicate``. Services, ConfigMaps and some other kinds have no
+    generation. For these kinds, the predicate drops an update even if it changes the object's content.
 
     :param event: the event to filter. Additions, deletions and updates that set the deletionTimestamp always pass
     """

@@ -42,7 +42,7 @@ def snapshot(client: FakeClient, owner: Object) -> ChildSet:
             "test", [Owns(MAP)], cache_of(Watch(MAP, own_key)), adopt=False, enqueue=lambda key: None, cache_of=cache_of
         )
         factory.wait_for_sync(timeout=TIMEOUT)
-    engine = Engine("test", False, kinds, OwnVersions(lambda key: None), has_opted_out=lambda obj: False)
+    engine = Engine("test", False, False, kinds, OwnVersions(lambda key: None), has_opted_out=lambda obj: False)
     return ChildSet(OwnerHandle(owner, engine, Attempt(client)), Memory(owner.uid, FakeClock()))
 
 
