@@ -6,8 +6,9 @@ import re
 from collections.abc import Sequence
 
 from informers import Object, kind_of
-from pysedna.controller import Owns, readiness
+from pysedna.controller import Controller, Owns, readiness
 from pysedna.controller.children.retention import Retention, Stored
+from pysedna.controller.children.tracking import CONTROLLER, OWNER_UID, ChildId
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.reconciler.status import is_stalled
 from pysedna.testing.apiserver import workloads
@@ -56,6 +57,16 @@ def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> No
 def is_updated(child: Record) -> bool:
     """Return whether the controller keeps the child up to date, as opposed to writing it only once."""
     return (owns := _declaration(child)) is None or owns.update
+
+
+def is_left(child: Record, world: World, running: Sequence[Controller]) -> bool:
+    """Return whether the child is kept although it is no longer desired, so that no controller repairs it."""
+    obj = Object.from_dict(child.obj)
+    owner = world.records.get(obj.annotations.get(OWNER_UID, ""))
+    found = [each.reconciler for each in running if each.name == obj.labels.get(CONTROLLER)]
+    if owner is None or not found or not isinstance(found[0], ObjectReconciler):
+        return False
+    return found[0].has_left(Object.from_dict(owner.obj), ChildId.of(obj))
 
 
 def outlives(child: Record) -> bool:
