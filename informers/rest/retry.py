@@ -11,6 +11,7 @@ from typing import Any, TypeVar, overload
 
 from informers.errors import ConflictError
 from informers.support.arguments import checked
+from informers.support.terms import Terms, current_terms
 from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay
 
 T = TypeVar("T")
@@ -47,6 +48,8 @@ def retry_on_conflict(
     If `fn` is async or returns an awaitable, this function returns a coroutine: ``await retry_on_conflict(write)``.
     The delays then do not block the event loop.
 
+    If this process is a leader, and its term ends in the meantime, `fn` is not called again.
+
     :param fn: a function that reads the object, changes it and writes it. It must read the object again in each call
     :param attempts: the maximum number of calls to `fn`
     :param delay: the seconds to wait before the second call; up to 50% jitter is added
@@ -61,23 +64,29 @@ def retry_on_conflict(
     validate_delay(delay, "delay")
     validate_delay(factor, "factor")
     delays = (delay * factor**retry * random.uniform(1.0, 1.5) for retry in range(attempts - 1))
-    clock = clock or MonotonicClock()
+    clock, terms = clock or MonotonicClock(), current_terms()
     while True:
         try:
             result = fn()
-        except Exception as error:  # noqa: BLE001 - raised again unless it is a conflict
+        except Exception as error:
             _sleep(_delay_after(error, delays), clock)
+            if terms.any_has_ended():
+                raise
         else:
-            return _retry_async(result, fn, delays, clock) if inspect.isawaitable(result) else result
+            return _retry_async(result, fn, delays, clock, terms) if inspect.isawaitable(result) else result
 
 
-async def _retry_async(first: Awaitable[T], fn: Callable[[], Any], delays: Iterator[float], clock: Clock) -> T:
+async def _retry_async(
+    first: Awaitable[T], fn: Callable[[], Any], delays: Iterator[float], clock: Clock, terms: Terms
+) -> T:
     pending: Awaitable[T] | None = first
     while True:
         try:
             return await (fn() if pending is None else pending)
-        except Exception as error:  # noqa: BLE001 - raised again unless it is a conflict
+        except Exception as error:
             await _sleep_async(_delay_after(error, delays), clock)
+            if terms.any_has_ended():
+                raise
         pending = None
 
 
