@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
@@ -168,3 +169,29 @@ def test_the_margin_does_not_shrink_by_the_time_that_a_callback_takes(
     margin = provider.registry.get_sample_value("leader_election_margin_seconds", {"name": "mine"})
     go_on.set()
     assert margin == pytest.approx(5 - 7.75)
+
+
+@pytest.mark.parametrize(
+    ("reasons", "is_reported"),
+    [
+        (["forbidden"], True),
+        (["not_found"], True),
+        (["forbidden", "timeout"], True),
+        (["timeout"], False),
+        (["throttled", "unreachable"], False),
+    ],
+)
+def test_only_a_failure_that_someone_must_fix_fails_the_check_of_the_access(
+    arena: Arena, lock: FaultyLock, reasons: list[str], is_reported: bool
+) -> None:
+    for reason in reasons:
+        lock.fail_next("get", LockError(f"the server says {reason}", reason=FailureReason(reason)))
+    one = arena.candidate("a")
+    with pytest.raises(LockError, match="first attempt"):
+        one.elector.check_access()
+    one.start()
+    arena.until(lambda: one.elector.failed_attempts == len(reasons), within=10)
+    with pytest.raises(LockError, match=f"says {reasons[0]}") if is_reported else nullcontext():
+        one.elector.check_access()
+    arena.until(one.started.is_set, within=10)
+    one.elector.check_access()

@@ -343,3 +343,20 @@ def test_an_unsafe_configuration_is_refused_when_the_manager_is_created(
 
 def test_generated_identities_differ() -> None:
     assert len({new_identity() for _ in range(100)}) == 100
+
+
+def test_a_replica_is_not_ready_until_the_namespace_of_its_lease_exists(
+    run: RunManager, cluster: Cluster, namespace: str
+) -> None:
+    def readiness() -> tuple[int, str]:
+        return http_get(f"http://{eventually(lambda: manager.http_address)}/readyz")
+
+    election = LeaderElection(ObjectKey(f"{namespace}-late", "lock"), PATIENT)
+    manager = Manager(cluster.client, name="early", namespaces=[namespace], leader_election=election)
+    manager.controller("maps", CONFIG_MAP, lambda key, context: None)
+    run(manager)
+    eventually(lambda: f'"{namespace}-late" not found' in readiness()[1])
+    assert readiness()[0] == 500
+    cluster.client.resource("v1", "Namespace").create({"metadata": {"name": f"{namespace}-late"}})
+    eventually(lambda: readiness()[0] == 200)
+    assert not manager.is_leader()  # it waits for a lease duration, like a standby
