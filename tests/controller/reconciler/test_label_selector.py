@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from informers import ObjectKey
-from pysedna.controller import CacheOptions, Context, Owns
+from pysedna.controller import CacheOptions, Context, Owns, generation_changed
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, definition, job, naming
 from tests.controller.children.program import Programs
@@ -142,3 +142,32 @@ def test_an_object_that_opts_out_and_then_moves_is_forgotten_and_keeps_its_new_c
     programs.settle()
     assert app.get(MAP)
     assert app.key in forgotten
+
+
+@pytest.mark.parametrize("saves_early", [False, True])
+def test_a_late_status_makes_the_new_operator_reconcile_again(programs: Programs, app: App, saves_early: bool) -> None:
+    def report(obj: Json, context: Context) -> None:
+        obj["status"]["version"] = obj.get("spec", {}).get("version")
+        context.apply_children([child(MAP, data={"version": str(obj["status"]["version"])})])
+
+    def overtaken(obj: Json, context: Context) -> None:
+        if "spec" in obj:
+            app.edit(APP, MOVE | {"spec": {"version": 3}})
+            other.settle()
+            programs.deliver_events()
+        if saves_early:
+            obj["status"]["version"] = obj.get("spec", {}).get("version")
+            context.save_status()
+        report(obj, context)
+
+    options: Json = {"name": "shop", "owns": [MAP], "predicates": [generation_changed]}
+    with Programs(programs.client) as other:
+        programs.start(APP, overtaken, cache=OURS, **options)
+        other.start(APP, report, cache=CacheOptions(label_selector="moved"), **options)
+        programs.settle()
+        app.edit(APP, {"spec": {"version": 2}})
+        programs.settle()
+        assert app.get()["status"]["observedGeneration"] < app.get().generation
+        other.settle()
+        other.settle(1)
+    assert (app.get()["status"]["version"], app.get()["status"]["observedGeneration"]) == (3, app.get().generation)
