@@ -62,8 +62,10 @@ class PrometheusQueueMetrics:
     `workqueue_depth`, `workqueue_adds_total`, `workqueue_queue_duration_seconds`, `workqueue_work_duration_seconds`,
     `workqueue_unfinished_work_seconds`, `workqueue_longest_running_processor_seconds`, `workqueue_retries_total`.
 
+    One more metric, `workqueue_oldest_item_age_seconds`, has the value of `Statistics.oldest_age`.
+
     `workqueue_depth` counts the items that are ready, plus the items that were added again while being processed. If
-    several queues have the same name, their metrics are added up. After a queue has been garbage collected, its
+    several queues have the same name, their metrics are combined. After a queue has been garbage collected, its
     counters keep the values of the last scrape, and the queue no longer contributes to the gauges.
 
     This object is itself a Prometheus collector, so passing it to `registry.unregister` removes all of its metrics.
@@ -135,6 +137,11 @@ class PrometheusQueueMetrics:
             "Seconds since processing started, for the item that is taking longest.",
             labels=labels,
         )
+        oldest = GaugeMetricFamily(
+            "workqueue_oldest_item_age_seconds",
+            "Seconds for which the oldest ready item has been waiting for a worker.",
+            labels=labels,
+        )
         with self._lock:
             for name, source in self._sources.items():
                 total_adds, total_retries, snapshots = source.read()
@@ -144,7 +151,8 @@ class PrometheusQueueMetrics:
                 retries.add_metric(values, total_retries)
                 unfinished.add_metric(values, sum(snapshot.unfinished_seconds for snapshot in snapshots))
                 longest.add_metric(values, max((snapshot.longest_processing for snapshot in snapshots), default=0.0))
-        yield from (depth, adds, retries, unfinished, longest)
+                oldest.add_metric(values, max((snapshot.oldest_age for snapshot in snapshots), default=0.0))
+        yield from (depth, adds, retries, unfinished, longest, oldest)
         yield from self._queue_duration.collect()
         yield from self._work_duration.collect()
 

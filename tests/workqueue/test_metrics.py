@@ -66,6 +66,19 @@ def test_the_async_queue_reports_how_long_items_waited(clock: FakeClock) -> None
     assert Reader(provider.registry)("queue_duration_seconds_sum") == 6
 
 
+def test_the_age_of_the_oldest_ready_item_is_reported(clock: FakeClock) -> None:
+    provider = PrometheusQueueMetrics()
+    queue, read = WorkQueue[str]("q", clock=clock, metrics=provider), Reader(provider.registry)
+    queue.add_after("later", 100)
+    for item in "ab":
+        queue.add(item)
+        clock.advance(2)
+    for age in 4, 2:
+        assert read("oldest_item_age_seconds") == age
+        queue.get()
+    assert read("oldest_item_age_seconds") == 0
+
+
 def test_counters_include_earlier_queues_of_the_same_name() -> None:
     provider = PrometheusQueueMetrics()
     read = Reader(provider.registry)
@@ -77,7 +90,7 @@ def test_counters_include_earlier_queues_of_the_same_name() -> None:
         gc.collect()
 
 
-def test_seven_metrics_are_exported_with_a_name_label() -> None:
+def test_eight_metrics_are_exported_with_a_name_label() -> None:
     registry = CollectorRegistry()
     provider = PrometheusQueueMetrics(registry)
     assert provider.registry is registry
@@ -93,6 +106,7 @@ def test_seven_metrics_are_exported_with_a_name_label() -> None:
         ("workqueue_unfinished_work_seconds", "q"),
         ("workqueue_longest_running_processor_seconds", "q"),
         ("workqueue_retries", "q"),
+        ("workqueue_oldest_item_age_seconds", "q"),
     }
 
 
@@ -153,7 +167,7 @@ def test_a_provider_is_unregistered_with_all_its_names() -> None:
     queue: WorkQueue[str] = WorkQueue("q", metrics=provider)
     queue.add("a")
     queue.done(queue.get())
-    assert len(list(provider.registry.collect())) == 7
+    assert len(list(provider.registry.collect())) == 8
     provider.registry.unregister(provider)
     assert not list(provider.registry.collect())
     PrometheusQueueMetrics(provider.registry)
