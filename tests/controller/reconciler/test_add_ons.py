@@ -321,6 +321,15 @@ def test_an_opt_out_keeps_a_generated_secret_and_removes_its_record(app: App, ad
     assert app.get(SECRET)
 
 
+def test_a_child_that_was_marked_to_be_kept_before_the_opt_out_loses_its_reference(app: App) -> None:
+    app.edit(APP, OPT_IN)
+    app.reconcile(naming([child(MAP)]), MAP, **FILTERED)
+    app.edit(MAP, {"metadata": {"annotations": {"pysedna.io/keep": "true"}}})
+    app.edit(APP, OPT_OUT)
+    app.reconcile(nothing, MAP, **FILTERED)
+    assert not app.get(MAP).owner_references
+
+
 def test_a_pause_delays_the_cleanup(programs: Programs, app: App) -> None:
     app.edit(APP, OPT_IN)
     programs.start(APP, naming([child(MAP)]), owns=[MAP], **FILTERED)
