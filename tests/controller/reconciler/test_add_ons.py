@@ -201,6 +201,34 @@ def test_a_busy_main_controller_loses_no_condition(
 
 
 @pytest.mark.parametrize(
+    ("before", "meanwhile"),
+    [
+        ([{"ip": "1.1.1.1"}], [{"ip": "2.2.2.2"}]),
+        ([{"type": "IP", "ip": "1.1.1.1"}], [{"type": "IP", "ip": "2.2.2.2"}]),
+        ([{"name": "old"}], [{"name": "new"}]),
+        ([{"ip": "1.1.1.1"}], None),
+    ],
+    ids=["no key", "a changed item", "a replaced item", "a removed list"],
+)
+def test_a_change_of_the_main_controller_is_not_undone_and_the_function_runs_again(
+    programs: Programs, app: App, before: list[Json], meanwhile: list[Json] | None
+) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        if "ticket" not in obj["status"]:
+            obj["status"]["ticket"] = next(tickets)
+            app.edit(APP, {"status": {"addresses": meanwhile}}, subresource="status")
+        for address in obj["status"].get("addresses", ()):
+            address["checked"] = True
+
+    tickets = iter(range(1, 10))
+    app.edit(APP, {"status": {"addresses": before}}, subresource="status")
+    programs.start(APP, reconcile, predicates=[generation_changed], **ADD_ON)
+    programs.settle()
+    addresses = {"addresses": [each | {"checked": True} for each in meanwhile]} if meanwhile else {}
+    assert app.get().to_dict()["status"] == FAILED | {"ticket": 1} | addresses
+
+
+@pytest.mark.parametrize(
     ("add_on", "state"), [(True, NO_STATE), (False, ObjectState("False", "ReconcileFailed", False))]
 )
 def test_only_our_own_conditions_count_in_the_metrics(app: App, add_on: bool, state: ObjectState) -> None:
