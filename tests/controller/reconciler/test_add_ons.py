@@ -61,6 +61,7 @@ class Attempts(msgspec.Struct):
 
 
 class Counted(Status):
+    token: str = msgspec.field(default_factory=secrets.token_hex)
     count: int = 0
     attempts: Attempts = msgspec.field(default_factory=Attempts)
 
