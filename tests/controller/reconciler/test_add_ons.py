@@ -177,6 +177,18 @@ def test_a_condition_of_the_add_on_gets_its_time_and_is_written_once(app: App) -
     assert app.get().resource_version == written.resource_version
 
 
+def test_an_add_on_does_not_yield_to_the_status_that_it_has_saved_itself(programs: Programs, app: App) -> None:
+    def back_up(obj: Any, context: Context) -> None:
+        if not obj.status.is_true("BackedUp"):
+            obj.status.set("BackedUp", False, reason="Running")
+            context.save_status()
+            obj.status.set("BackedUp", True, reason="Done")
+
+    programs.start(model(Status), back_up, **ADD_ON)
+    assert programs.settle() == 1
+    assert condition(app.get(), "BackedUp")["reason"] == "Done"
+
+
 def test_a_busy_main_controller_loses_no_condition(
     programs: Programs, app: App, monkeypatch: pytest.MonkeyPatch
 ) -> None:
