@@ -47,14 +47,18 @@ def next_change(objects: Sequence[Json], now: float) -> float:
 
 def _scheduled(move: Move) -> Move:
     """If `move` creates a pod, set the pod's node in the same request, so that no separate binding is needed."""
-    if (move.verb, move.obj["kind"]) != ("create", "Pod") or is_unschedulable(move.obj):
+    if (move.verb, move.obj["kind"]) != ("create", "Pod") or is_unschedulable(move.obj) or _is_gated(move.obj):
         return move
     return Move("create", move.obj | {"spec": {"nodeName": NODE} | move.obj["spec"]})
 
 
+def _is_gated(pod: Json) -> bool:
+    return bool(pod["spec"].get("schedulingGates"))
+
+
 def _pod(pod: Json, now: float) -> Iterator[Move]:
     spec = pod.get("spec", {})
-    if not spec.get("containers") or has_finished(pod):
+    if not spec.get("containers") or has_finished(pod) or _is_gated(pod):
         return
     if is_unschedulable(pod):
         condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}

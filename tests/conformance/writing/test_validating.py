@@ -233,3 +233,20 @@ def test_a_binding_can_change_its_subjects_but_not_its_role(cluster: Any, namesp
         bindings.patch(key, {"roleRef": {"name": "view"}})
     assert caught.value.status == 422
     bindings.delete(key)
+
+
+@pytest.mark.parametrize(
+    ("metadata", "gates", "message"),
+    [
+        ({"uid": "of-an-earlier-pod"}, [], "UID in precondition: of-an-earlier-pod, UID in object meta"),
+        ({}, [{"name": "quota"}], 'pods/binding "a": pod a has non-empty .spec.schedulingGates'),
+    ],
+)
+def test_a_binding_is_rejected_for_another_uid_and_for_a_scheduling_gate(
+    cluster: Any, create: Callable[..., Object], metadata: Json, gates: list[Json], message: str
+) -> None:
+    pod = create("Pod", spec={"containers": [CONTAINER], "schedulerName": "none", "schedulingGates": gates})
+    binding = {"metadata": {"namespace": pod.namespace, "name": pod.name, **metadata}, "target": {"name": "n1"}}
+    with pytest.raises(ApiError, match=message) as caught:
+        cluster.client.resource("v1", "Pod").create(binding, subresource="binding")
+    assert caught.value.status == 409
