@@ -351,3 +351,13 @@ def test_an_incomplete_initial_object_stays_writable_but_changes_are_validated()
 def test_an_initial_object_without_its_namespace_is_in_the_default_one() -> None:
     client = FakeClient({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}})
     assert client.resource("v1", "Secret").get("default/a").namespace == "default"
+
+
+@pytest.mark.parametrize(
+    ("kind", "subresource"),
+    [("Pod", "eviction"), ("Pod", "resize"), ("Pod", "ephemeralcontainers"), ("ServiceAccount", "token")],
+)
+def test_a_subresource_that_only_a_real_server_has_points_to_the_real_control_plane(kind, subresource):
+    body = {"metadata": {"name": "p", "namespace": "ns"}}
+    with pytest.raises(KindNotFoundError, match=f'/{subresource}: .*control_plane="real"'):
+        FakeClient(POD).resource("v1", kind).create(body, subresource=subresource)

@@ -26,7 +26,11 @@ _MAX_DECODED = 64 << 20
 MAX_BODY = 3 << 20
 _MAX_MANAGER = 128
 _VERBS = {"DELETE": "Delete", "PATCH": "Patch", "POST": "Create", "PUT": "Update"}
-_POD_ACCESS = ("attach", "eviction", "exec", "log", "portforward")
+MISSING_SUBRESOURCES = (
+    *(f"pods/{name}" for name in ("attach", "ephemeralcontainers", "eviction", "exec", "log", "portforward", "resize")),
+    "serviceaccounts/token",
+)
+"""The subresources that a real API server has, and that `Endpoints` rejects as unsupported."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,8 +104,8 @@ class Endpoints:
         """
         target, method = request.target, request.method
         request.timeout()  # timeoutSeconds must be a number in every request, although only watches use it
-        if target.subresource in _POD_ACCESS and target.kind.resource.kind == "Pod":
-            raise ApiError(f"pods/{target.subresource}: {UNSUPPORTED}", status=501, reason="NotImplemented")
+        if (path := f"{target.kind.resource.plural}/{target.subresource}") in MISSING_SUBRESOURCES:
+            raise ApiError(f"{path}: {UNSUPPORTED}", status=501, reason="NotImplemented")
         if target.subresource and target.subresource not in target.kind.subresources:
             raise no_such_resource()
         if target.kind.review and (method != "POST" or target.name):
