@@ -5,9 +5,10 @@ while the same overload costs the leader its Lease. A late attempt would then ov
 client-go, the context of the term stops such a retry. Python passes no context from call to call, and an elector knows
 neither the threads nor the clients that its worker uses.
 
-So the registry of terms is global: when any term of this process ends, the requests that began during the term are no
-longer repeated. A request that has nothing to do with the term only loses a retry, and raises the error of its last
-attempt.
+So the registry of terms is global, and a term stays in it until its worker has returned. A request that began in that
+time is not repeated once the term has ended. And if the term ends while the client itself holds a write back, for its
+rate limit or for discovery, the write is not sent at all. A request that has nothing to do with the term fails in the
+same way, with an error that allows a retry.
 """
 
 from __future__ import annotations
@@ -27,6 +28,10 @@ class Terms(NamedTuple):
     def any_has_ended(self) -> bool:
         """Return whether a request that began at that moment must no longer be repeated."""
         return any(has_ended() for has_ended in self.checks)
+
+    def running(self) -> Terms:
+        """Return the terms that have not ended yet."""
+        return Terms([has_ended for has_ended in self.checks if not has_ended()])
 
 
 class _Registry:

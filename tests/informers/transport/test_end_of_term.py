@@ -9,8 +9,10 @@ from contextlib import suppress
 
 import pytest
 
-from informers import ConflictError, TooManyRequestsError, retry_on_conflict
+from informers import ConflictError, RequestTimeout, TooManyRequestsError, retry_on_conflict
+from informers.transport.transport import Transport
 from leaderelection import Config, LeaderElector, MemoryLock, lead
+from tests.informers.transport.conftest import discovering
 from tests.support.waiting import TIMEOUT, eventually
 from workqueue.testing import FakeClock
 
@@ -47,6 +49,30 @@ def test_a_request_is_not_repeated_after_the_lease_is_lost(serve, connect, trace
     client = connect(serve(overloaded(600, lambda: clock.advance(2)), discovery=discovery))
     assert isinstance(run_as_leader(lambda: write(client), clock), TooManyRequestsError)
     assert [trace.method for trace in traces if trace.status == 429] == ["PATCH" if discovery else "GET"]
+
+
+def test_a_write_is_not_sent_if_the_term_ends_during_a_slow_discovery(serve, connect):
+    def slowly(connection, request):
+        clock.advance(2)
+        discovering(overloaded(0))(connection, request)
+
+    clock = FakeClock()
+    client = connect(server := serve(slowly, discovery=False))
+    assert isinstance(run_as_leader(lambda: write(client), clock), RequestTimeout)
+    assert len(server.asked) == 1
+
+
+def test_a_write_is_not_sent_if_the_term_ends_while_the_rate_limit_holds_it_back(serve, connect, monkeypatch):
+    def pause(transport, *arguments):
+        clock.advance(2)
+        real_pause(transport, *arguments)
+
+    clock, real_pause = FakeClock(), Transport._pause
+    monkeypatch.setattr(Transport, "_pause", pause)
+    client = connect(server := serve(overloaded(0)), qps=0.001, burst=1)  # discovery uses up the burst
+    error = run_as_leader(lambda: write(client), clock)
+    assert isinstance(error, RequestTimeout)
+    assert (error.maybe_applied, len(server.asked)) == (False, 1)
 
 
 def test_a_request_is_repeated_during_a_term_and_without_one(serve, connect, traces):
