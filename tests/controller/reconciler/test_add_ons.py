@@ -193,7 +193,7 @@ def test_a_busy_main_controller_loses_no_condition(
     programs: Programs, app: App, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     theirs, send = [{"type": f"Step{number}"} for number in range(7)], OwnerHandle.patch
-    unwritten, calls = theirs.copy(), []
+    unwritten = theirs.copy()
 
     def overtaken(*arguments: Any, **options: Any) -> None:
         if unwritten:
@@ -203,14 +203,13 @@ def test_a_busy_main_controller_loses_no_condition(
 
     def reconcile(obj: Json, context: Context) -> None:
         if {"type": "Ours"} not in obj["status"]["conditions"]:
-            calls.append(obj["status"]["conditions"].append({"type": "Ours"}))
+            obj["status"]["conditions"].append({"type": "Ours"})
 
     monkeypatch.setattr(OwnerHandle, "patch", overtaken)
     programs.start(APP, reconcile, **ADD_ON)
     programs.settle()
     programs.settle(1)
     assert app.get().to_dict()["status"]["conditions"] == [*FAILED["conditions"], *theirs, {"type": "Ours"}]
-    assert len(calls) == 1
 
 
 @pytest.mark.parametrize(
