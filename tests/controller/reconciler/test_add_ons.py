@@ -9,7 +9,7 @@ from typing import Annotated, Any
 import msgspec
 import pytest
 
-from informers import Object, ObjectKey, kind_of
+from informers import ConflictError, Object, ObjectKey, kind_of
 from pysedna.controller import (
     Context,
     CustomResource,
@@ -175,6 +175,24 @@ def test_a_condition_of_the_add_on_gets_its_time_and_is_written_once(app: App) -
     assert condition(written, "Monitored")["lastTransitionTime"]
     app.reconcile(reconcile, model=model(Counted), **ADD_ON)
     assert app.get().resource_version == written.resource_version
+
+
+def test_lasting_conflicts_do_not_keep_the_function_from_running(
+    programs: Programs, app: App, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def conflict(*arguments: Any, **options: Any) -> None:
+        raise ConflictError("the object has been modified")
+
+    def reconcile(obj: Json, context: Context) -> None:
+        obj["status"]["seen"] = True
+        context.apply_children([child(MAP, data=obj.get("spec"))])
+
+    monkeypatch.setattr(OwnerHandle, "patch", conflict)
+    programs.start(APP, reconcile, owns=[MAP], **ADD_ON)
+    programs.settle()
+    app.edit(APP, {"spec": {"color": "red"}})
+    programs.settle(1)
+    assert app.get(MAP)["data"] == {"color": "red"}
 
 
 def test_an_add_on_does_not_yield_to_the_status_that_it_has_saved_itself(programs: Programs, app: App) -> None:
