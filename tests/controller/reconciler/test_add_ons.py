@@ -207,6 +207,18 @@ def test_an_add_on_does_not_yield_to_the_status_that_it_has_saved_itself(program
     assert condition(app.get(), "BackedUp")["reason"] == "Done"
 
 
+@pytest.mark.parametrize("first_field", ["phase", "other"])
+def test_a_save_does_not_hide_a_change_of_the_main_controller(app: App, first_field: str) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        app.edit(APP, {"status": {"phase": "Revoked"}}, subresource="status")
+        obj["status"][first_field] = "Probing"
+        context.save_status()
+        obj["status"]["phase"] = "Verified"
+
+    app.reconcile(reconcile, **ADD_ON)
+    assert app.get()["status"]["phase"] == "Revoked"
+
+
 def test_a_busy_main_controller_loses_no_condition(
     programs: Programs, app: App, monkeypatch: pytest.MonkeyPatch
 ) -> None:
