@@ -171,3 +171,16 @@ def test_a_late_status_makes_the_new_operator_reconcile_again(programs: Programs
         other.settle()
         other.settle(1)
     assert (app.get()["status"]["version"], app.get()["status"]["observedGeneration"]) == (3, app.get().generation)
+
+
+def test_a_late_status_that_arrives_during_the_first_reconcile_is_corrected(programs: Programs, app: App) -> None:
+    late = [{"status": {"error": "the earlier image cannot be pulled"}}]
+
+    def reconcile(obj: Json, context: Context) -> None:
+        obj["status"].pop("error", None)
+        if late:
+            app.edit(APP, late.pop(), subresource="status")
+
+    programs.start(APP, reconcile, cache=OURS, predicates=[generation_changed])
+    assert programs.settle() == 2
+    assert "error" not in app.get()["status"]
