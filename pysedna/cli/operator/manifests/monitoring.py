@@ -69,13 +69,13 @@ def prometheus_rule(key: ObjectKey, leases: Sequence[str], optional: Sequence[Gr
             "1m",
             "A reconcile of {{ $labels.name }} in {{ $labels.pod }} has been running for more than 5 minutes",
         ),
-        # The long duration lets the first pass after a restart finish. A standby has never reconciled anything, but its
-        # queues can hold keys from `Controller.enqueue`.
+        # The long duration lets the first pass after a restart finish, and the window bridges a short recovery. A
+        # standby has never reconciled anything, but its queues can hold keys from `Controller.enqueue`.
         _alert(
             "OperatorFallsBehind",
-            f"max by (job, pod, name) (workqueue_oldest_item_age_seconds{{{job}}}) > 120 "
+            f"max by (job, pod, name) (max_over_time(workqueue_oldest_item_age_seconds{{{job}}}[5m])) > 120 "
             f"unless max by (job, pod, name) (workqueue_work_duration_seconds_count{{{job}}}) == 0",
-            "30m",
+            "40m",
             "Objects of {{ $labels.name }} in {{ $labels.pod }} wait {{ $value | humanizeDuration }} for a worker. "
             "Pass a larger workers= to the controller, or reconcile less often",
         ),
