@@ -45,18 +45,26 @@ def struct_values(obj):
 
 def read_cache(informer):
     informer.add_index("node", field_index("spec.nodeName"))
-    lister = informer.lister
+    lister, known = informer.lister, {}
+
+    def scan_again(number):
+        nonlocal known
+        known = {pod: known.get(pod) or values(pod) for pod in lister.list()}
+        return known
+
     ways = {
         INDEX: lambda number: [values(pod) for pod in lister.by_index("node", f"node-{number:03}")],
         EVERY: lambda number: [values(pod) for pod in lister.list()],
         STRUCT: lambda number: [struct_values(pod) for pod in lister.list()],
         SELECTOR: lambda number: lister.list(label_selector=f"{APP}=app-001"),
     }
-    report(ways)
+    report(ways, scan_again)
 
 
 def read_dicts(informer):
-    pods = [pod.to_dict() for pod in informer.lister.list()]
+    by_key = {pod.key: pod.to_dict() for pod in informer.lister.list()}
+    informer.add_event_handler(on_update=lambda old, new: by_key.update({new.key: new.to_dict()}))
+    pods = by_key.values()
     ways = {
         EVERY: lambda number: [values(pod) for pod in pods],
         SELECTOR: lambda number: [pod for pod in pods if pod["metadata"]["labels"].get(APP) == "app-001"],

@@ -68,28 +68,33 @@ func listPods(namespace string, transform toolscache.TransformFunc) {
 	<-informer.HasSyncedChecker().Done() // WaitForCacheSync would poll, every 100 ms
 	fmt.Println("synced", len(informer.GetStore().ListKeys()))
 	fmt.Scanln()
-	fmt.Printf("{\"every pod, ms\": %f}\n", 1000*readPods(informer.GetStore()).Seconds())
-	fmt.Scanln()
+	passes := make([]float64, 5)
+	for number := range passes {
+		passes[number] = readPods(informer.GetStore())
+	}
+	slices.Sort(passes)
+	fmt.Printf("{\"every pod, ms\": %f}\n", passes[len(passes)/2])
+	for number := 0; ; number++ {
+		if _, err := fmt.Scanln(); err != nil {
+			return
+		}
+		fmt.Println(number, readPods(informer.GetStore()))
+	}
 }
 
 // values is a package variable, so that the compiler cannot drop the reads.
 var values [][5]string
 
-// readPods returns the median time to read five values of every pod, as ../reading.py does.
-func readPods(store toolscache.Store) time.Duration {
-	passes := make([]time.Duration, 5)
-	for number := range passes {
-		began := time.Now()
-		values = nil
-		for _, item := range store.List() {
-			pod := item.(*corev1.Pod)
-			app := pod.Labels["app.kubernetes.io/name"]
-			values = append(values, [5]string{pod.Name, app, pod.Spec.NodeName, string(pod.Status.Phase), pod.Status.PodIP})
-		}
-		passes[number] = time.Since(began)
+// readPods returns the milliseconds to read five values of every pod, as ../lister.py does.
+func readPods(store toolscache.Store) float64 {
+	began := time.Now()
+	values = nil
+	for _, item := range store.List() {
+		pod := item.(*corev1.Pod)
+		app := pod.Labels["app.kubernetes.io/name"]
+		values = append(values, [5]string{pod.Name, app, pod.Spec.NodeName, string(pod.Status.Phase), pod.Status.PodIP})
 	}
-	slices.Sort(passes)
-	return passes[len(passes)/2]
+	return 1000 * time.Since(began).Seconds()
 }
 
 func check(err error) {
