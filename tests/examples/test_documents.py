@@ -9,10 +9,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from types import ModuleType
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import settings
 
+from informers import Object, SharedInformerFactory
 from informers.testing import FakeListWatch
 from pysedna.testing import BinariesMissingError, FakeClient, LocalCluster
 from workqueue.testing import RuleBroken
@@ -197,6 +199,42 @@ def test_the_opening_example_of_informers_lists_a_pod(capsys: pytest.CaptureFixt
     client.resource("v1", "Pod").create({"metadata": metadata, "spec": {"containers": [{"name": "c", "image": "i"}]}})
     opening_example("informers.md")["show_pods"](client)
     assert "a runs i" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    "options",
+    [{}, {"transform": lambda pod: Object.from_dict(pod | {"status": {}})}],
+    ids=["whole pods", "with a transform"],
+)
+def test_the_repeated_scan_that_is_shown_reads_exactly_the_new_versions(options: dict[str, Any]) -> None:
+    page = (ROOT / "docs/concepts/informers.md").read_text()
+    shown: dict[str, Any] = {"__name__": "example"}
+    exec(next(block for block in python_blocks(page) if "known.get" in block), shown)
+    usage = shown["usage"] = Mock(wraps=shown["usage"])
+    client = FakeClient()
+    pods = client.resource("v1", "Pod")
+
+    def create(name: str, node: str) -> Object:
+        spec = {"nodeName": node, "containers": [{"name": "c", "image": "i"}]}
+        return pods.create({"metadata": {"name": name, "namespace": "default"}, "spec": spec})
+
+    def scan_after(written: Object) -> tuple[dict[str, int], list[str]]:
+        informer.wait_for(written, timeout=30)
+        usage.reset_mock()
+        return containers.count_by_node(), sorted(call.args[0].name for call in usage.call_args_list)
+
+    with SharedInformerFactory(client) as factory:
+        informer = factory.informer("v1", "Pod", **options)
+        factory.wait_for_sync(timeout=30)
+        containers = shown["Containers"](informer)
+        create("a", "left")
+        second = create("b", "left")
+        assert scan_after(second) == ({"left": 2}, ["a", "b"])
+        assert scan_after(second) == ({"left": 2}, [])
+        assert scan_after(pods.patch("default/a", {"metadata": {"labels": {"app": "web"}}})) == ({"left": 2}, ["a"])
+        pods.delete("default/b", grace_period=0)
+        assert scan_after(create("b", "right")) == ({"left": 1, "right": 1}, ["b"])
+        assert len(containers.known) == 2
 
 
 def test_the_opening_example_of_leader_election_leads_until_it_is_stopped() -> None:
