@@ -18,6 +18,7 @@ from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.pinning import node_names
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
+    has_crashed,
     is_active,
     is_admitted,
     is_cut_off,
@@ -92,6 +93,7 @@ def health(workload: Workload, snapshot: JobSnapshot, spec_hash: str | None, *, 
         is_vacant=leaves or (state == "Paused" and not pods),
         restarts=min(map(restarts, filter(is_active, pods)), default=0),
         is_running=any(pod_state(pod) is PodState.RUNNING for pod in active),
+        has_crashed=any(map(has_crashed, own)),
     )
 
 

@@ -208,6 +208,40 @@ def test_a_failed_rolling_update_goes_back_without_restarting_the_old_pod(fleet:
     assert (cloud(), fleet.site(0)["reason"]) == (before, "RolledBack")
 
 
+@pytest.mark.parametrize(
+    ("status", "seconds"),
+    [
+        ({"containerStatuses": [waiting("ImagePullBackOff")]}, 600),
+        ({"containerStatuses": [waiting("CreateContainerConfigError")]}, 600),
+        ({"phase": "Running", "containerStatuses": [waiting("CrashLoopBackOff")]}, 10),
+        ({"initContainerStatuses": [waiting("CrashLoopBackOff")]}, 10),
+    ],
+    ids=["a failed pull", "a missing Secret", "a crash", "a crash of an init container"],
+)
+def test_beside_a_serving_worker_only_a_crash_ends_the_trial_before_the_deadline(
+    fleet: Fleet, monkeypatch: pytest.MonkeyPatch, status: dict[str, Any], seconds: float
+) -> None:
+    monkeypatch.setattr(fleet, "_failure", lambda pod: dict(status) if "worker:2" in str(pod["spec"]) else None)
+    template = {"spec": {"containers": [make.container(image="worker:2")]}}
+    fleet.cluster.patch(world.JI, "site-0", {"spec": {"cloudWorker": {"template": template}}})
+    fleet.pass_time(1)
+    assert fleet.site(0)["failed"] == 1, "the status shows the error at once"
+    fleet.pass_time(seconds - 2)
+    assert fleet.site(0)["reason"] != "RolledBack"
+    fleet.pass_time(3)
+    assert fleet.site(0)["reason"] == "RolledBack"
+
+
+def test_a_rolling_update_outlasts_an_outage_of_the_models_store(fleet: Fleet) -> None:
+    fleet.gone.add("big")
+    fleet.cluster.patch(world.MODEL, "model", {"spec": {"url": f"{STORE}big"}})
+    fleet.pass_time(300)
+    assert fleet.site(0)["reason"] == "DownloadFailed"
+    fleet.gone.remove("big")
+    fleet.pass_time(30)
+    assert fleet.status(world.MODEL, "model")["rollout"]["phase"] == "Complete"
+
+
 def test_no_status_or_event_shows_the_credentials_or_the_query_of_a_url(fleet: Fleet) -> None:
     fleet.has_cache = False
     for name in ("v2", "expired", "crash"):
