@@ -8,7 +8,8 @@ import pytest
 
 from informers.errors import ForbiddenError
 from pysedna.sedna.jobs import federated_learning, joint_inference
-from pysedna.sedna.jobs.children.pinning import pinned_node
+from pysedna.sedna.jobs.children import pods
+from pysedna.sedna.jobs.children.pinning import pinned_node, with_node_affinity
 from pysedna.sedna.jobs.reconcile import inputs
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
@@ -91,6 +92,53 @@ def test_a_pinned_worker_tolerates_an_outage_unless_its_template_says_otherwise(
     assert limits(scene.pods()["defects-train-0"]) == expected
 
 
+ON_A, APART = term("metadata.name", "a"), {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": []}}
+
+
+@pytest.mark.parametrize(
+    ("given", "expected"),
+    [
+        ({}, required(ON_A)),
+        ({"affinity": {"nodeAffinity": None}}, required(ON_A)),
+        ({"affinity": APART}, {"affinity": APART | required(ON_A)["affinity"]}),
+        (required(term("zone", "y"), term("gpu", "1")), required(term("zone", "y") | ON_A, term("gpu", "1") | ON_A)),
+        ({"affinity": "text"}, {"affinity": "text"}),
+        (required("text"), required("text")),
+    ],
+)
+def test_a_node_name_narrows_the_affinity_of_the_template(given: Any, expected: Any) -> None:
+    assert with_node_affinity({"nodeName": "a", **given}) == {"nodeName": "a", **expected}
+    assert with_node_affinity(given) == given
+
+
+@pytest.mark.parametrize(
+    ("spec", "passes_taints"),
+    [({"nodeName": "edge-0"}, True), ({}, True), ({"nodeSelector": {HOSTNAME: "edge-0"}}, False)],
+    ids=["by nodeName", "by the Dataset", "by a selector, which respects taints"],
+)
+def test_a_pod_that_is_restored_without_its_node_name_can_reach_only_its_node(
+    scene: FederatedScene, spec: Any, passes_taints: bool
+) -> None:
+    def tolerates_no_schedule() -> bool:
+        return {"operator": "Exists", "effect": "NoSchedule"} in scene.pods()["defects-train-0"]["spec"]["tolerations"]
+
+    job = make.federated_manifest(trainers=1)
+    job["spec"]["trainingWorkers"][0]["template"] = make.template(**spec)
+    scene.cluster.create({**job, "metadata": {"name": "defects", "namespace": "ns"}})
+    scene.settle()
+    assert not tolerates_no_schedule()
+
+    backup = scene.pods()["defects-train-0"]
+    backup["spec"].pop("nodeName", None)
+    metadata = {name: backup["metadata"][name] for name in ("name", "namespace", "labels", "annotations")}
+    scene.cluster.delete(world.POD, "defects-train-0", grace=0)
+    uid = scene.cluster.create({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": backup["spec"]}).uid
+    scene.settle(kubelets=False)
+    restored = scene.pods()["defects-train-0"]
+    assert (restored["metadata"]["uid"], pinned_node(restored["spec"])) == (uid, "edge-0")
+    assert tolerates_no_schedule() == passes_taints
+
+
 @pytest.fixture
 def upgraded(monkeypatch: pytest.MonkeyPatch) -> world.HandManager:
     """A manager that has not run yet, and the workers of an earlier release that added no tolerations."""
@@ -101,6 +149,7 @@ def upgraded(monkeypatch: pytest.MonkeyPatch) -> world.HandManager:
     manager = world.HandManager(cluster, [federated_learning.setup, joint_inference.setup], recorder=FakeRecorder())
     with monkeypatch.context() as earlier:
         earlier.setattr(inputs, "with_outage_tolerations", lambda template: template)
+        earlier.setattr(pods, "with_node_affinity", lambda spec: spec)
         world.settle(cluster, manager)
     cluster.set_phase("defects-train-1", "Succeeded")
     assert [limits(pod) for pod in cluster.all(world.POD)] == [FIVE_MINUTES] * 5
@@ -110,9 +159,9 @@ def upgraded(monkeypatch: pytest.MonkeyPatch) -> world.HandManager:
 
 def test_an_upgrade_adds_the_tolerations_to_the_pods_and_changes_no_deployment(upgraded: world.HandManager) -> None:
     cluster = upgraded.cluster
-    pods, deployments = [pod["metadata"]["uid"] for pod in cluster.all(world.POD)], cluster.all(world.DEPLOYMENT)
+    uids, deployments = [pod["metadata"]["uid"] for pod in cluster.all(world.POD)], cluster.all(world.DEPLOYMENT)
     world.settle(cluster, upgraded)
-    assert [(pod["metadata"]["uid"], limits(pod)) for pod in cluster.all(world.POD)] == [(uid, FOREVER) for uid in pods]
+    assert [(pod["metadata"]["uid"], limits(pod)) for pod in cluster.all(world.POD)] == [(uid, FOREVER) for uid in uids]
     assert cluster.all(world.DEPLOYMENT) == deployments
 
 
