@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from informers import Lister, Object, ObjectKey
+from informers import InvalidError, Lister, Object, ObjectKey
 from informers.errors import ForbiddenError
 from pysedna.cli.sedna.validate import command as validate
 from pysedna.sedna.edge import EdgeObject, Key
@@ -316,6 +316,23 @@ def test_a_new_template_replaces_only_its_own_worker(learning_scene: NewScene) -
     scene.pass_time(2)
     after = {name: pod["metadata"]["uid"] for name, pod in scene.pods().items()}
     assert {name for name in before if before[name] != after[name]} == {"a-inference-0"}
+
+
+def test_a_template_that_would_be_rejected_does_not_stop_the_training(learning_scene: NewScene) -> None:
+    def admit(pod: dict[str, Any]) -> None:
+        if "train:2" in str(pod):
+            raise InvalidError("too large")
+
+    scene = running(learning_scene())
+    scene.until(lambda: scene.state() == "Train/Running")
+    before, scene.manager.client.admit = scene.pods()["a-train-0"], admit
+    (job,) = scene.cluster.all(scene.kind)
+    edited = {"spec": {"containers": [make.container(image="train:2")]}}
+    for template, reason in ((edited, "WorkerRejected"), (job["spec"]["trainSpec"]["template"], "")):
+        scene.cluster.patch(scene.kind, "a", {"spec": {"trainSpec": {"template": template}}})
+        scene.pass_time(1)
+        assert (scene.pods()["a-train-0"]["metadata"]["uid"], scene.reason()) == (before["metadata"]["uid"], reason)
+    scene.until(lambda: scene.rounds() == 1)
 
 
 def test_two_jobs_do_not_disturb_each_other_and_a_deleted_one_leaves_nothing(learning_scene: NewScene) -> None:

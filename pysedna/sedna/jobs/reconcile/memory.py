@@ -1,6 +1,7 @@
 """`JobMemory`: all that a manager remembers about one job between reconciles.
 
-The memory serves only to measure delays. A new manager starts without it, and so waits longer or retries sooner.
+The memory serves only to measure delays and to keep messages steady. A new manager starts without it, and so waits
+longer or retries sooner.
 """
 
 from __future__ import annotations
@@ -23,6 +24,14 @@ class Backoff(NamedTuple):
     due: float
 
 
+class Refusal(NamedTuple):
+    """A workload of an edited job whose pod has not passed a dry run."""
+
+    name: str
+    spec_hash: str
+    problem: Problem
+
+
 @dataclass(slots=True)
 class JobMemory:
     """The memory of one job. The times are by the UID of the pod.
@@ -31,6 +40,7 @@ class JobMemory:
     :param terminating: since when a pod has been terminating, on the manager's clock.
     :param unaccepted: since when a pod has been waiting for its kubelet, on the manager's clock.
     :param rejections: why the API server has rejected a child in the last reconcile, by the child's name.
+    :param refusal: the result of the last check of an edit.
     :param backoffs: the failed writes outside `apply_children`, by their verb, kind and key.
     """
 
@@ -39,4 +49,5 @@ class JobMemory:
     unaccepted: Mapping[str, float] = field(default_factory=dict)
     evictions: Evictions = field(default_factory=Evictions)
     rejections: Mapping[str, Problem] = field(default_factory=dict)
+    refusal: Refusal | None = None
     backoffs: dict[tuple[str, str, ObjectKey], Backoff] = field(default_factory=dict)

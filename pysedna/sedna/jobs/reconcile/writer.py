@@ -66,7 +66,7 @@ class Writer:
         """Send the writes of a decision. Raise Cancelled if the decision has come from stale caches."""
         snapshot, plan = decision.snapshot, decision.plan
         if decision.needs_current_caches:
-            self._confirm(snapshot, context, starts_workers=any(kind in (POD, DEPLOYMENT) for kind, _ in decision.new))
+            self.confirm(snapshot, context, starts_workers=any(kind in (POD, DEPLOYMENT) for kind, _ in decision.new))
         try:
             children = context.apply_children(decision.desired, check=False)
         except Cancelled:  # a child has changed since it was read, and a Deployment's status may never stop changing
@@ -88,7 +88,7 @@ class Writer:
             waits=[max(0.0, backoff.due - self._clock.now()) for backoff in memory.backoffs.values()],
         )
 
-    def _confirm(self, snapshot: JobSnapshot, context: Context, *, starts_workers: bool) -> None:
+    def confirm(self, snapshot: JobSnapshot, context: Context, *, starts_workers: bool = False) -> None:
         """Compare the cached job and pods with the API server, and raise Cancelled if the caches are stale.
 
         With a stale cache, we could start a worker for a job that has been deleted, or while an old worker still runs.
