@@ -6,6 +6,7 @@ import logging
 import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future, wait
+from typing import Any
 
 from leaderelection import NotLeading
 from leaderelection.clock import WAKE_INTERVAL
@@ -28,10 +29,15 @@ class AsyncRunnable:
         self._function, self._runtime, self._campaign = function, runtime, campaign
 
     def run(self, stop: threading.Event) -> None:
-        """Run the function, cancel it when `stop` is set, and return when its cleanup has ended."""
+        """Run the function, cancel it when `stop` is set, and return when its cleanup and its threads have ended."""
         from asyncio import CancelledError  # imported lazily: few controllers need asyncio
 
+        from pysedna.controller.loop.event_loop import thread_calls
+
+        calls: set[Future[Any]] = set()
+
         async def work() -> None:
+            thread_calls.set(calls)
             if not stop.is_set() and self._may_act():  # the term might have ended while the event loop was blocked
                 await self._function()
 
@@ -41,7 +47,10 @@ class AsyncRunnable:
             pass
         cancel()
         self._cancel_again_after_a_loss(ended, cancel)
-        if isinstance(error := ended.result(), CancelledError):
+        error = ended.result()
+        if stop.is_set():  # otherwise an error must be reported at once
+            wait(calls.copy())
+        if isinstance(error, CancelledError):
             host = self._runtime.host
             if not stop.is_set() and not (host is not None and host.is_ending()):
                 raise RuntimeError(f"{self.name} has awaited something that was cancelled") from error

@@ -65,6 +65,30 @@ def test_the_cleanup_of_the_leader_ends_before_the_next_leader_starts(client: Fa
     assert first.wait() is None
 
 
+def test_a_call_in_a_thread_ends_before_the_lease_is_released(client: FakeClient, run: RunManager) -> None:
+    leads: SimpleQueue[bool] = SimpleQueue()
+    is_cancelled = threading.Event()
+
+    def write(manager: Manager) -> None:
+        leads.put(manager.is_leader())
+        is_cancelled.wait(TIMEOUT)
+        with suppress(TimeoutError):  # a manager that does not wait releases the Lease within milliseconds
+            client.resource(LEASE).wait_until(KEY, lambda lease: not lease["spec"].get("holderIdentity"), timeout=1)
+        leads.put(manager.is_leader())
+
+    async def job(manager: Manager) -> None:
+        try:
+            await asyncio.to_thread(write, manager)
+        finally:
+            is_cancelled.set()
+
+    running = run(replica(client, "a", job))
+    assert leads.get(timeout=TIMEOUT)
+    running.request_stop()
+    assert leads.get(timeout=TIMEOUT)
+    assert running.wait() is None
+
+
 def test_a_function_that_needs_no_leadership_runs_on_a_standby(client: FakeClient, run: RunManager) -> None:
     async def job(manager: Manager) -> None:
         leads.put(manager.is_leader())
