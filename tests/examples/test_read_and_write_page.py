@@ -62,6 +62,7 @@ def test_a_budget_lets_one_of_two_bound_pods_be_evicted(
     assert [shown["evict"](client, pod) for pod in made] == [True, False]
     for pod in made:
         pods.delete(pod.key, grace_period=0)  # no kubelet would confirm the deletion
+    assert shown["evict"](client, made[0]), "a pod that is gone counts as evicted"
 
 
 def test_a_certificate_request_is_approved(control_plane: ControlPlane, space: str, shown: dict[str, Any]) -> None:
@@ -74,7 +75,9 @@ def test_a_certificate_request_is_approved(control_plane: ControlPlane, space: s
     requests.create({"metadata": {"name": space}, "spec": spec})
     rules = [("get", "certificatesigningrequests"), ("update", "certificatesigningrequests/approval")]
     rules.append(("approve", "signers"))
-    shown["approve"](permitted(control_plane, space, *((verb, CERTIFICATES, what) for verb, what in rules)), space)
+    client = permitted(control_plane, space, *((verb, CERTIFICATES, what) for verb, what in rules))
+    for _ in range(2):
+        shown["approve"](client, space)
     assert [each["type"] for each in requests.get(space)["status"]["conditions"]] == ["Approved"]
 
 
