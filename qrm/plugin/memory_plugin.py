@@ -15,7 +15,7 @@ import grpc
 
 from qrm.ceilings import DEFAULT_CEILINGS, MIRROR_KEY, Ceilings
 from qrm.enhancement import HandlerRegistry
-from qrm.errors import InvalidRequest, NotAllocated
+from qrm.errors import InvalidRequest, NotAllocated, QrmError
 from qrm.plugin.memory import NodeMemory
 from qrm.plugin.messages import allocatable, allocation_info, answer, memory_request, topology_aware
 from qrm.plugin.protocol import resourceplugin_pb2 as pb
@@ -77,12 +77,16 @@ class MemoryPlugin:
     def start(self) -> None:
         """Load the state and serve the plugin.
 
-        :raises QrmError: another process uses the state file
+        :raises QrmError: another process uses the state file, or serves the plugin's socket
         :raises OSError: the state file cannot be read
         """
         pods, self._damage = self._file.open()
         self._memory = replace(self._memory, pods=pods).drop_missing_nodes()
-        self._server.start()
+        try:
+            self._server.start()
+        except QrmError:
+            self._file.close()
+            raise
 
     def stop(self) -> None:
         """Stop serving. Safe to call before `start`, and more than once."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import socket
 import tempfile
 import threading
 from collections.abc import Callable, Iterator
@@ -14,10 +15,12 @@ import grpc
 import pytest
 
 from qrm.enhancement import HandlerRegistry
+from qrm.errors import QrmError
 from qrm.plugin import MemoryPlugin, NumaNode
 from qrm.plugin.memory_plugin import SOCKET
 from qrm.plugin.protocol import pluginregistration_pb2 as watcher
 from qrm.plugin.protocol import resourceplugin_pb2 as pb
+from qrm.plugin.registration import FileId
 from qrm.plugin.service import Client, service_handler
 from qrm.pods import Pod
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
@@ -39,8 +42,8 @@ class Manager:
 
     def scan(self) -> None:
         """Do what a manager does that watches a folder."""
-        for socket in self.folder.glob("*.sock"):
-            channel = self._connect(socket)
+        for path in self.folder.glob("*.sock"):
+            channel = self._connect(path)
             registration = Client(channel, watcher.DESCRIPTOR.services_by_name["Registration"])
             info = registration.get_info(watcher.InfoRequest(), timeout=TIMEOUT)
             assert (info.type, info.name, list(info.supported_versions)) == ("ResourcePlugin", "memory", ["v1alpha1"])
@@ -63,8 +66,8 @@ class Manager:
         self._connect(self.folder / request.endpoint)
         return pb.Empty()
 
-    def _connect(self, socket: Path) -> grpc.Channel:
-        channel = grpc.insecure_channel(f"unix:{socket}", [("grpc.use_local_subchannel_pool", 1)])
+    def _connect(self, path: Path) -> grpc.Channel:
+        channel = grpc.insecure_channel(f"unix:{path}", [("grpc.use_local_subchannel_pool", 1)])
         self._channels.append(channel)
         self.plugin = Client(channel, pb.DESCRIPTOR.services_by_name["ResourcePlugin"])
         assert self.plugin.get_resource_plugin_options(pb.Empty(), timeout=TIMEOUT).need_reconcile
@@ -242,6 +245,39 @@ def test_a_plugin_that_cannot_listen_says_why(tmp_path: Path) -> None:
     with MemoryPlugin(tmp_path / ("x" * 90), tmp_path / "state", topology=TOPOLOGY) as plugin:
         assert "107 bytes" in plugin.status().last_error
         assert not plugin.status().registered
+
+
+def listening(path: Path) -> socket.socket:
+    """Return the socket of another program, which replaces any file at `path` at once."""
+    path.parent.mkdir(exist_ok=True)
+    other = socket.socket(socket.AF_UNIX)
+    other.bind(str(path.with_name("new")))
+    other.listen()
+    path.with_name("new").replace(path)
+    return other
+
+
+def test_the_plugin_starts_only_if_no_other_program_serves_its_socket(
+    start: Callable[..., MemoryPlugin], folder: Path
+) -> None:
+    with listening(folder / SOCKET):
+        theirs = FileId.of(folder / SOCKET)
+        with pytest.raises(QrmError, match=r"--agents=\*,-qrm_memory_plugin"):
+            start()
+        assert FileId.of(folder / SOCKET) == theirs
+    plugin = start()
+    assert FileId.of(folder / SOCKET) != theirs, "the file of a program that has ended is replaced"
+    plugin.stop()
+    assert list(folder.iterdir()) == []
+
+
+def test_a_program_that_takes_the_socket_later_keeps_it(start: Callable[..., MemoryPlugin], folder: Path) -> None:
+    plugin = start()
+    with listening(folder / SOCKET):
+        theirs = FileId.of(folder / SOCKET)
+        eventually(lambda: "another program" in plugin.status().last_error)
+        plugin.stop()
+        assert FileId.of(folder / SOCKET) == theirs
 
 
 def test_stop_may_come_before_start_and_twice(folder: Path) -> None:
