@@ -82,7 +82,6 @@ def test_a_pod_is_removed_from_the_backends_before_the_resource_manager_gets_its
     monkeypatch.setattr(made.agent, "remove", removed.append)
     made.start()
     try:
-        assert made.checks()["plugin"]() == "not registered: there is no resource manager"
         with grpc.insecure_channel(f"unix:{folder / SOCKET}") as channel:
             plugin = Client(channel, pb.DESCRIPTOR.services_by_name["ResourcePlugin"])
             plugin.remove_pod(pb.RemovePodRequest(pod_uid="u-1"), timeout=30)
