@@ -13,12 +13,14 @@ import pytest
 
 from qrm import node
 from qrm.bpf import Capabilities, Capability
+from qrm.errors import QrmError
 from qrm.node import Node, NodeConfig
 from qrm.plugin.memory_plugin import SOCKET
 from qrm.plugin.protocol import resourceplugin_pb2 as pb
 from qrm.plugin.service import Client
 from qrm.pod_sources import FilePods
 from qrm.pods import Pod
+from tests.qrm.plugin.test_plugin import Manager
 
 EVERYTHING = pb.GetResourcesAllocationRequest()
 
@@ -108,4 +110,20 @@ def test_memory_of_pods_that_the_resource_manager_forgot_is_freed(
             while {*plugin.get_resources_allocation(EVERYTHING, timeout=30).pod_resources} != {"there"}:
                 time.sleep(0.01)  # pytest's time limit ends this
     finally:
+        made.stop()
+
+
+def test_the_plugin_is_ready_only_once_it_is_registered(pods: FilePods, folder: Path) -> None:
+    made, manager = (
+        Node(NodeConfig(enabled=False, plugin_dir=folder, state_dir=folder), pods, no_record),
+        Manager(folder),
+    )
+    made.start()
+    try:
+        with pytest.raises(QrmError, match="not registered: there is no resource manager"):
+            made.checks()["plugin"]()
+        manager.scan()
+        assert made.checks()["plugin"]() == ""
+    finally:
+        manager.stop()
         made.stop()
