@@ -14,9 +14,10 @@ from unittest.mock import Mock
 import pytest
 from hypothesis import settings
 
-from informers import Object, SharedInformerFactory
+import pysedna
+from informers import ForbiddenError, Object, SharedInformerFactory
 from informers.testing import FakeListWatch
-from pysedna.testing import BinariesMissingError, FakeClient, LocalCluster
+from pysedna.testing import BinariesMissingError, FakeClient, LocalCluster, reconcile_once
 from workqueue.testing import RuleBroken
 
 ROOT = Path(__file__).parent.parent.parent
@@ -235,6 +236,31 @@ def test_the_repeated_scan_that_is_shown_reads_exactly_the_new_versions(options:
         pods.delete("default/b", grace_period=0)
         assert scan_after(create("b", "right")) == ({"left": 1, "right": 1}, ["b"])
         assert len(containers.known) == 2
+
+
+def test_the_credential_that_is_shown_is_renewed_only_when_it_is_due_or_lost() -> None:
+    blocks = python_blocks((ROOT / "docs/howto/outside-systems.md").read_text())
+    shown = {name: getattr(pysedna, name) for name in ("Context", "Manager", "Result")} | {"SECRET": ("v1", "Secret")}
+    exec(next(block for block in blocks if "RENEW_AT" in block), shown)
+    now = shown["time"] = Mock(**{"time.return_value": 0})
+    metadata = {"name": "a", "namespace": "default"}
+    client = FakeClient({"apiVersion": "example.com/v1", "kind": "Login", "metadata": metadata})
+    secrets = client.resource("v1", "Secret")
+
+    def token_at(seconds: int) -> str:
+        now.time.return_value = seconds
+        reconcile_once(shown["setup_logins"], client, "default/a")
+        return str(secrets.get("default/a")["data"]["token"])
+
+    first = token_at(0)
+    assert token_at(3599) == first
+    client.fail_next("patch", "Secret", ForbiddenError("not now"))
+    with pytest.raises(ForbiddenError):
+        token_at(3600)
+    second = token_at(3601)
+    assert first != second == token_at(3602)
+    secrets.delete("default/a")
+    assert token_at(3603) != second
 
 
 def test_the_opening_example_of_leader_election_leads_until_it_is_stopped() -> None:
