@@ -25,10 +25,9 @@ def serve_webhooks(manager: Manager, certificate: Certificate, *, address: str =
     after the last one. This order matters because the writes of a reconcile may trigger a webhook. The server runs
     whether or not this replica is the leader.
 
-    This function adds the readiness check "webhooks". If the manager has conversions, point the readiness probe at
-    /readyz/webhooks. A probe of /readyz can keep the pod from ever becoming ready, because of a circular wait. /readyz
-    waits for the caches to sync, and the caches may need the conversion webhook in order to sync. But the webhook is
-    unreachable until the pod is ready, because a Service routes only to ready pods.
+    This function adds the readiness check "webhooks". Point the readiness probe at /readyz/webhooks. A Service routes
+    only to ready pods, so with a probe of /readyz, one failing cache makes all webhooks unreachable. The pod might even
+    never become ready, because the caches may need the conversion webhook in order to sync.
 
     :param manager: the manager, on which all webhooks must already be declared
     :param certificate: a certificate that is valid for the name of the Service through which the API server connects
