@@ -12,6 +12,7 @@ _UNITS = {unit: Decimal(1000) ** power for power, unit in enumerate([*"num", "",
 _UNITS |= {f"{unit}i": Decimal(1024) ** power for power, unit in enumerate("KMGTPE", start=1)}
 _ARITHMETIC = Context(Emax=MAX_EMAX)
 _LIMIT = Decimal(2**63 - 1)
+_QUOTA = re.compile(r"exceeded quota: \S+, requested: (\S+), used: \S+, limited: (\S+)")
 
 
 def parse_quantity(quantity: str | int) -> int:
@@ -33,3 +34,14 @@ def exact_quantity(quantity: str | int) -> Decimal:
     # Kubernetes truncates the exponent to a signed 32-bit integer.
     exponent = (int(sign + (digits or "0")) + 2**31) % 2**32 - 2**31
     return Decimal(f"{number}e{exponent}")
+
+
+def exceeds_whole_quota(message: str) -> bool:
+    """Return whether an object was rejected for requesting more than a whole ResourceQuota, even an unused one.
+
+    :param message: the message of the API server's error
+    """
+    if (quota := _QUOTA.search(message)) is None:
+        return False
+    requested, limited = (dict(item.split("=") for item in text.split(",")) for text in quota.groups())
+    return any(exact_quantity(requested[name]) > exact_quantity(limited[name]) for name in requested)

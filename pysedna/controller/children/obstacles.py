@@ -10,9 +10,8 @@ import re
 from collections.abc import Iterable, Iterator
 
 from informers import ApiError, Object
-from informers.objects import exact_quantity
+from informers.objects import exceeds_whole_quota
 
-_QUOTA = re.compile(r"exceeded quota: \S+, requested: (\S+), used: \S+, limited: (\S+)")
 _OCCUPIED = re.compile(r"\b(?:already|in use)\b")
 _WORD = re.compile(r"[\w*]+(?:[-./:]+\w+)*")  # a number, an IP address, a host name or the key of an object
 # The fields of Services, Ingresses and routes whose values only one object in the cluster can have.
@@ -50,10 +49,7 @@ def is_quota_used_up(error: ApiError) -> bool:
 
     Return False if the object requests more than the whole quota, because deleting other objects would not help.
     """
-    if (quota := _QUOTA.search(error.message)) is None:
-        return False
-    requested, limited = (dict(item.split("=") for item in text.split(",")) for text in quota.groups())
-    return all(exact_quantity(requested[name]) <= exact_quantity(limited[name]) for name in requested)
+    return "exceeded quota: " in error.message and not exceeds_whole_quota(error.message)
 
 
 def _exclusive_values(value: object, field: str = "") -> Iterator[str]:
