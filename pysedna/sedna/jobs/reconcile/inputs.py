@@ -261,7 +261,9 @@ def _place(workload: Workload, snapshot: JobSnapshot) -> Workload:
     node, homes = pinned_node(spec), [*_dataset_nodes(workload, snapshot.references).values()]
     if homes and not any(spec.get(field) for field in ("nodeName", "nodeSelector", "affinity")):
         node = homes[0]
-        if all(pod.deletion_timestamp is not None for pod in snapshot.observed.pods_of(workload, snapshot.job)):
+        # A pod that stays may be on another node. An adopted pod has no spec hash yet.
+        pods = [pod for pod in snapshot.observed.pods_of(workload, snapshot.job) if pod.deletion_timestamp is None]
+        if {labels.spec_hash_of(pod, snapshot.job.kind) for pod in pods}.isdisjoint({workload.spec_hash, ""}):
             template = {**template, "spec": {**spec, "nodeName": node}}
     return replace(workload, template=with_outage_tolerations(template), node=node) if node else workload
 
