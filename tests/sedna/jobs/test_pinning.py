@@ -113,8 +113,13 @@ def test_a_node_name_narrows_the_affinity_of_the_template(given: Any, expected: 
 
 @pytest.mark.parametrize(
     ("spec", "passes_taints"),
-    [({"nodeName": "edge-0"}, True), ({}, True), ({"nodeSelector": {HOSTNAME: "edge-0"}}, False)],
-    ids=["by nodeName", "by the Dataset", "by a selector, which respects taints"],
+    [
+        ({"nodeName": "edge-0"}, True),
+        ({"nodeName": "edge-0", "nodeSelector": {HOSTNAME: "other-name"}}, True),
+        ({}, True),
+        ({"nodeSelector": {HOSTNAME: "edge-0"}}, False),
+    ],
+    ids=["by nodeName", "also by a hostname", "by the Dataset", "by a selector, which respects taints"],
 )
 def test_a_pod_that_is_restored_without_its_node_name_can_reach_only_its_node(
     scene: FederatedScene, spec: Any, passes_taints: bool
@@ -135,7 +140,8 @@ def test_a_pod_that_is_restored_without_its_node_name_can_reach_only_its_node(
     uid = scene.cluster.create({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": backup["spec"]}).uid
     scene.settle(kubelets=False)
     restored = scene.pods()["defects-train-0"]
-    assert (restored["metadata"]["uid"], pinned_node(restored["spec"])) == (uid, "edge-0")
+    assert restored["metadata"]["uid"] == uid
+    assert pinned_node({"affinity": restored["spec"].get("affinity")}) == ("edge-0" if passes_taints else "")
     assert tolerates_no_schedule() == passes_taints
 
 
