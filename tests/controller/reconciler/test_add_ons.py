@@ -18,6 +18,7 @@ from pysedna.controller import (
     Owns,
     Status,
     TemporaryError,
+    TerminalError,
     generation_changed,
 )
 from pysedna.controller.children.owner import OwnerHandle
@@ -205,6 +206,32 @@ def test_an_add_on_does_not_yield_to_the_status_that_it_has_saved_itself(program
     programs.start(model(Status), back_up, **ADD_ON)
     assert programs.settle() == 1
     assert condition(app.get(), "BackedUp")["reason"] == "Done"
+
+
+def test_a_function_that_has_yielded_is_called_again_even_if_it_gives_up(programs: Programs, app: App) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        if not (entries := obj["status"].get("parents", [])):
+            app.edit(APP, {"status": {"parents": ["theirs"]}}, subresource="status")
+        obj["status"]["parents"] = [*entries, "ours"]
+        raise TerminalError("the route is invalid")
+
+    programs.start(APP, reconcile, predicates=[generation_changed], **ADD_ON)
+    programs.settle()
+    assert app.get()["status"]["parents"] == ["theirs", "ours"]
+
+
+def test_the_finalizer_stays_until_the_cleanup_of_the_status_is_stored(programs: Programs, app: App) -> None:
+    def finalize(obj: Json, context: Context) -> None:
+        if (entries := obj["status"]["parents"]) == ["ours"]:
+            app.edit(APP, {"status": {"parents": ["ours", "theirs"]}}, subresource="status")
+        obj["status"]["parents"] = [each for each in entries if each != "ours"]
+
+    app.edit(APP, {"status": {"parents": ["ours"]}}, subresource="status")
+    programs.start(APP, lambda *_: None, finalize=finalize, manages=lambda obj: "off" not in obj.labels, **ADD_ON)
+    programs.settle()
+    app.edit(APP, {"metadata": {"labels": {"off": "true"}}})
+    programs.settle()
+    assert (app.get()["status"]["parents"], app.get().finalizers) == (["theirs"], ())
 
 
 @pytest.mark.parametrize("first_field", ["phase", "other"])
