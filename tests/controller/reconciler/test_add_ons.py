@@ -29,6 +29,7 @@ from pysedna.controller.loop.metrics import NO_STATE, ObjectState
 from pysedna.controller.reconciler.object_states import object_states
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.testing import FakeClient, assert_converges, running_manager
+from tests.controller.children import program
 from tests.controller.children.apps import (
     APP,
     DEPLOYMENT,
@@ -208,7 +209,9 @@ def test_an_add_on_does_not_yield_to_the_status_that_it_has_saved_itself(program
     assert condition(app.get(), "BackedUp")["reason"] == "Done"
 
 
-def test_a_function_that_has_yielded_is_called_again_even_if_it_gives_up(programs: Programs, app: App) -> None:
+def test_a_function_that_has_yielded_is_called_again_even_if_it_gives_up(
+    programs: Programs, app: App, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def reconcile(obj: Json, context: Context) -> None:
         if not (entries := obj["status"].get("parents", [])):
             app.edit(APP, {"status": {"parents": ["theirs"]}}, subresource="status")
@@ -216,7 +219,10 @@ def test_a_function_that_has_yielded_is_called_again_even_if_it_gives_up(program
         raise TerminalError("the route is invalid")
 
     programs.start(APP, reconcile, predicates=[generation_changed], **ADD_ON)
-    programs.settle()
+    monkeypatch.setattr(program, "_deliver_events", lambda manager: None)
+    assert programs.settle() <= 2, "while the cache lags, another call would only collide again"
+    monkeypatch.undo()
+    programs.settle(1)
     assert app.get()["status"]["parents"] == ["theirs", "ours"]
 
 
