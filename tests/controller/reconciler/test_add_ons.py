@@ -29,7 +29,6 @@ from pysedna.controller.loop.metrics import NO_STATE, ObjectState
 from pysedna.controller.reconciler.object_states import object_states
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.testing import FakeClient, assert_converges, running_manager
-from tests.controller.children import program
 from tests.controller.children.apps import (
     APP,
     DEPLOYMENT,
@@ -209,19 +208,21 @@ def test_an_add_on_does_not_yield_to_the_status_that_it_has_saved_itself(program
     assert condition(app.get(), "BackedUp")["reason"] == "Done"
 
 
-def test_a_function_that_has_yielded_is_called_again_even_if_it_gives_up(
-    programs: Programs, app: App, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_function_that_has_yielded_is_called_again_even_if_it_gives_up(programs: Programs, app: App) -> None:
+    calls = []
+
     def reconcile(obj: Json, context: Context) -> None:
+        calls.append(obj)
         if not (entries := obj["status"].get("parents", [])):
             app.edit(APP, {"status": {"parents": ["theirs"]}}, subresource="status")
         obj["status"]["parents"] = [*entries, "ours"]
         raise TerminalError("the route is invalid")
 
     programs.start(APP, reconcile, predicates=[generation_changed], **ADD_ON)
-    monkeypatch.setattr(program, "_deliver_events", lambda manager: None)
-    assert programs.settle() <= 2, "while the cache lags, another call would only collide again"
-    monkeypatch.undo()
+    programs.lag["App"] = int(app.get().resource_version)
+    programs.settle()
+    assert len(calls) == 1, "while the cache lags, another call would only collide again"
+    programs.lag.clear()
     programs.settle(1)
     assert app.get()["status"]["parents"] == ["theirs", "ours"]
 
