@@ -497,3 +497,21 @@ def test_an_add_on_for_services_converges_although_an_edit_leaves_a_secret(opts_
         manager.reconciler(SERVICE, reconcile, owns=owns, manages=has_tls if opts_out else None)
 
     assert_converges(setup, child(SERVICE, spec={"ports": [{"port": 443}]}))
+
+
+def test_the_children_of_a_pod_stay_until_its_grace_period_has_ended(programs: Programs) -> None:
+    pods, maps = programs.client.resource("v1", "Pod"), programs.client.resource(MAP)
+    role = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "a"}}
+    spec = {"nodeName": "n", "containers": [{"name": "c", "image": "i"}]}
+    pods.create({"metadata": {"namespace": "default", "name": "a"}, "spec": spec})
+    owns = [MAP, kind_of((role["apiVersion"], role["kind"]))]
+    programs.start(("v1", "Pod"), naming([child(MAP), role]), owns=owns, predicates=[lambda e: not e.old], add_on=True)
+    programs.settle()
+    pods.delete("default/a", grace_period=3600)
+    programs.settle(1)
+    assert programs.client.resource(owns[1]).list().items
+    assert maps.get("default/a")
+    pods.delete("default/a", grace_period=0)  # as the kubelet does
+    programs.settle(1)
+    assert not programs.client.resource(owns[1]).list().items
+    assert not pods.list().items
