@@ -293,7 +293,7 @@ def _replace(body: Json, how: float, query: dict[str, str]) -> Write:
 
 
 def _scale(random: Random, query: dict[str, str]) -> Write:
-    """Always to another size: see `test_scaling_to_the_same_size`."""
+    """Return a write that scales to another size."""
     by = random.choice([1, 2])
 
     def change(current: Json) -> Json:
