@@ -11,10 +11,10 @@ DATA = {"a": {"b": [1, {"c": None}, []]}, "d": "x"}
 def test_views_equal_plain_data_in_both_directions():
     seen = view(DATA)
     assert seen == DATA
-    assert seen == DATA
+    assert DATA == seen  # noqa: SIM300
     assert seen["a"] == {"b": [1, {"c": None}, []]}
     assert seen["a"]["b"] == [1, {"c": None}, []]
-    assert seen["a"]["b"] == [1, {"c": None}, []]
+    assert [1, {"c": None}, []] == seen["a"]["b"]  # noqa: SIM300
     assert seen != {**DATA, "e": 1}
     assert seen["a"]["b"] != [1]
     assert seen["a"]["b"] != (1, {"c": None}, [])

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from informers import ExpiredError
+from informers import ConnectionReset, ExpiredError
 from informers.objects.views import Json
 from pysedna.testing.cluster import ClusterNotRunningError, LocalCluster, StartError, StateFileError
 from tests.support.widgets import widget
@@ -50,7 +50,7 @@ def test_drop_watches_ends_open_watches_with_an_error() -> None:
         with maps.watch(namespace="default", allow_bookmarks=False) as stream:
             assert next(stream).object == created
             cluster.drop_watches()
-            with pytest.raises(Exception, match=r"."):
+            with pytest.raises(ConnectionReset):
                 next(stream)
 
 
