@@ -58,6 +58,11 @@ def repair_text(data: bytes) -> bytes:
     return data
 
 
+def is_repaired(data: bytes) -> bool:
+    """Return whether `repair_text` has replaced something in this JSON. An escaped backslash begins no escape."""
+    return REPLACEMENT in data.replace(b"\\\\", b"")
+
+
 def is_deeper_than(depth: int, data: bytes) -> bool:
     """Return whether JSON has more than `depth` levels of objects and arrays."""
     # Each level needs an opening bracket, so JSON with few brackets needs no exact measurement. For a byte that occurs

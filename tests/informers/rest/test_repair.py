@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from informers.rest.repair import cut_below, is_deeper_than, repair_text
+from informers.rest.repair import cut_below, is_deeper_than, is_repaired, repair_text
 
 texts = st.text('[]{}"\\ué')
 values = st.recursive(
@@ -73,3 +73,10 @@ def test_the_depth_is_measured_and_cut_as_by_a_recursive_parser(value, depth, in
 def test_an_unterminated_string_is_scanned_only_once():
     data = b'[[],"' + rb"\"" * 1_000_000  # a scan from each quote to the end would take hours
     assert cut_below(1, data) == data.replace(b"[]", b"null")
+
+
+@pytest.mark.parametrize(
+    ("data", "expected"), [(b'"\xff"', True), (rb'"\\\ud800"', True), (rb'"\\uFFFD"', False), (rb'"\ufffd"', False)]
+)
+def test_text_that_only_spells_the_replacement_does_not_count_as_repaired(data: bytes, expected: bool) -> None:
+    assert is_repaired(repair_text(data)) is expected
