@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
-import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +16,7 @@ from pysedna.sedna.edge.stages import AT_WORK, state
 from tests.sedna.jobs import make
 from tests.sedna.jobs.learning_scene import LearningScene, NewScene
 
-RECORDING = "SEDNA_TRACE"  # names a file with the frames of such rounds, one JSON object per line
+RECORDING = Path(__file__).with_name("incremental_learning_trace.jsonl")  # one frame per line
 
 INITIAL, DEPLOYED = ({"format": "pb", "url": f"/models/{name}.pb"} for name in ("initial", "deployed"))
 TRAINED = {"format": "pb", "url": "/output/train/1/model.pb", "metrics": {"precision": [0.7]}}
@@ -115,15 +114,8 @@ def test_the_reports_of_a_recorded_round_lead_to_the_recorded_frames(learning_sc
     check(learning_scene(), REPORTS, FRAMES)
 
 
-def _original() -> Iterator[dict[str, Any]]:
-    path = os.environ.get(RECORDING)
-    if not path:
-        pytest.skip(f"{RECORDING} does not name a recording")
-    yield from map(json.loads, Path(path).read_text().splitlines())
-
-
 def test_the_reports_of_a_whole_recording_lead_to_its_frames(learning_scene: NewScene) -> None:
-    original = [message for message in _original() if message["content"]]
+    original = [message for message in map(json.loads, RECORDING.read_text().splitlines()) if message["content"]]
     reports = [(message["t"], message["content"]) for message in original if message["to"] == "manager"]
     frames = [
         (message["t"], message["name"], summary(message["content"])) for message in original if message["to"] == "edge"
