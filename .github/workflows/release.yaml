@@ -23,7 +23,7 @@ jobs:
         with: {persist-credentials: false}
       - uses: actions/setup-python@v5
         with: {python-version: "3.13"}
-      - run: make dist TAG="$GITHUB_REF_NAME"
+      - run: make dist TAG="$GITHUB_REF_NAME" REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - uses: actions/upload-artifact@v4
         with: {name: dist, path: dist/, if-no-files-found: error}
   # Any code in this job could publish in our name. So the job checks nothing out, installs nothing and builds nothing.
