@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from informers import BackoffConfig, ReflectorConfig, SharedInformer
+from informers import BackoffConfig, SharedInformer
 from tests.informers.events import Recorder, pod
 from tests.informers.recording_list_watch import RecordingListWatch
+from tests.support.reflector import tuned_config
 from tests.support.threads import SettlingClock, Threads
 
 
@@ -29,7 +30,7 @@ def no_stray_threads(living_threads: Callable[[], list[str]]) -> Iterator[None]:
     assert living_threads() == []
 
 
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0, _not_found_cap=0.01)
+FAST = tuned_config(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0, _not_found_cap=0.01)
 
 
 @pytest.fixture

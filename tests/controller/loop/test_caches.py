@@ -10,12 +10,13 @@ from typing import Any
 import msgspec
 import pytest
 
-from informers import ForbiddenError, Object, ObjectKey, ReflectorConfig
+from informers import ForbiddenError, Object, ObjectKey
 from informers.kinds import CRD, NODE, SECRET, SERVICE
 from pysedna.controller import ALL_NAMESPACES, CacheOptions, Context, Manager, Owns, Watch, create_or_update, named_by
 from pysedna.testing import FakeClient
 from tests.support.http import http_get
 from tests.support.managers import RunningManager
+from tests.support.reflector import tuned_config
 from tests.support.waiting import TIMEOUT, eventually
 from tests.support.widgets import widget_definition
 
@@ -266,7 +267,7 @@ def test_an_optional_kind_may_be_installed_and_removed(cluster, namespace, run):
     definition["metadata"]["name"], definition["spec"]["group"] = f"widgets.{group}", group
     kind, seen = (f"{group}/{definition['spec']['versions'][0]['name']}", "Widget"), []
     client.resource(SECRET).create(manifest(SECRET, f"{namespace}/parent"))
-    manager = Manager(client, name="m", namespaces=[namespace], reflector_config=ReflectorConfig(_not_found_cap=0.1))
+    manager = Manager(client, name="m", namespaces=[namespace], reflector_config=tuned_config(_not_found_cap=0.1))
 
     def reconcile(key, context):
         seen.append((context.serves(kind), context.get(kind, key), context.lister(kind).list()))

@@ -12,9 +12,10 @@ from informers import BackoffConfig, Client, ReflectorConfig, SharedInformer, Sh
 from pysedna.testing import ControlPlane
 from pysedna.testing.cluster import LocalCluster
 from tests.support.cluster import Cluster
+from tests.support.reflector import tuned_config
 from tests.support.waiting import TIMEOUT, eventually
 
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), _not_found_cap=0.05)
+FAST = tuned_config(backoff=BackoffConfig(base=0.01, cap=0.1), _not_found_cap=0.05)
 
 
 @pytest.fixture(params=[False, True], ids=["pages", "streamed"])

@@ -25,7 +25,6 @@ from informers import (
     EventType,
     Indexer,
     Object,
-    ReflectorConfig,
     SharedInformer,
     Tombstone,
     WatchStream,
@@ -46,6 +45,7 @@ from informers.errors import (
 )
 from informers.testing import Fault, HistoryChecker
 from tests.informers.recording_list_watch import RecordingListWatch
+from tests.support.reflector import tuned_config
 from tests.support.threads import Threads
 from workqueue.testing import FakeClock
 
@@ -113,7 +113,7 @@ class Session:
         self.threads = self.cleanup.enter_context(Threads())
         kind = RecordingListWatch if batches else OneByOneSource
         self.source = kind([pod("a"), pod("b", app="x")], watch_list=server, clock=self.clock)
-        reflector_config = ReflectorConfig(
+        reflector_config = tuned_config(
             page_size=page_size, watch_list=watch_list,
             backoff=BackoffConfig(base=0.2, cap=1.0), _short_watch=0.5, _not_found_cap=1.0,
             watch_timeout=15.0, _watch_grace=2.0, _initial_silence=3.0, _initial_total=20.0,

@@ -22,10 +22,11 @@ from informers.errors import (
     ServiceUnavailableError,
     TooManyRequestsError,
 )
+from tests.support.reflector import tuned_config
 
 
 def protocol(**options: object) -> ReflectorCore:
-    config = ReflectorConfig(**options)  # type: ignore[arg-type]
+    config = tuned_config(**options)
     return ReflectorCore(config, random=lambda: 0.0)
 
 

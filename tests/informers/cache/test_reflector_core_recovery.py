@@ -19,10 +19,11 @@ from informers.errors import (
     TlsError,
     TooManyRequestsError,
 )
+from tests.support.reflector import tuned_config
 
 
 def watching(**options: object) -> ReflectorCore:
-    core = ReflectorCore(ReflectorConfig(**options), random=lambda: 0.999999)  # type: ignore[arg-type]
+    core = ReflectorCore(tuned_config(**options), random=lambda: 0.999999)
     assert isinstance(core.next(0.0), RequestList)
     core.on_page(0.0, "10", None)
     assert isinstance(core.next(0.0), RequestWatch)

@@ -11,10 +11,11 @@ from typing import Any
 
 import pytest
 
-from informers import BackoffConfig, ReflectorConfig, SharedInformer
+from informers import BackoffConfig, SharedInformer
+from tests.support.reflector import tuned_config
 
 # A kind that is missing is taken for deleted at the second answer that says so.
-QUICK = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _not_found_cap=0.01)
+QUICK = tuned_config(backoff=BackoffConfig(base=0.001, cap=0.01), _not_found_cap=0.01)
 PODS = "/api/v1/pods"
 RESOURCES = {
     "kind": "APIResourceList",

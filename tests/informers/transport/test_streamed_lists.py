@@ -6,9 +6,10 @@ import json
 
 import pytest
 
-from informers import BackoffConfig, ReflectorConfig, SharedInformer
+from informers import BackoffConfig, SharedInformer
+from tests.support.reflector import tuned_config
 
-QUICK = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), _initial_silence=0.2, watch_list=True)
+QUICK = tuned_config(backoff=BackoffConfig(base=0.01, cap=0.1), _initial_silence=0.2, watch_list=True)
 EMPTY = {"kind": "PodList", "apiVersion": "v1", "metadata": {"resourceVersion": "5"}, "items": []}
 INVALID = {"kind": "Status", "status": "Failure", "code": 422, "reason": "Invalid", "message": "sendInitialEvents"}
 

@@ -12,6 +12,7 @@ from informers.cache.event import Reason
 from informers.testing import HistoryChecker
 from tests.kube.informer_sessions.history import Played, Shown
 from tests.kube.informer_sessions.script import MARKER, Script
+from tests.support.reflector import tuned_config
 
 _NAMES = {EventType.ADD: "add", EventType.UPDATE: "update", EventType.DELETE: "delete"}
 HANDLERS = ("our handler", "our merging handler", "our late handler")
@@ -27,7 +28,7 @@ def protocol(script: Script, **options: Any) -> ReflectorConfig:
         "_not_found_cap": 0.01,
         "backoff": _BACKOFF,
     }
-    return ReflectorConfig(**config | options)
+    return tuned_config(**config | options)
 
 
 class Recorder:
