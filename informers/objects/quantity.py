@@ -43,5 +43,11 @@ def exceeds_whole_quota(message: str) -> bool:
     """
     if (quota := _QUOTA.search(message)) is None:
         return False
-    requested, limited = (dict(item.split("=") for item in text.split(",")) for text in quota.groups())
-    return any(exact_quantity(requested[name]) > exact_quantity(limited[name]) for name in requested)
+    requested, limited = map(_amounts, quota.groups())
+    return any(requested[name] > limited[name] for name in requested.keys() & limited.keys())
+
+
+def _amounts(text: str) -> dict[str, Decimal]:
+    """Return the valid amounts in a list such as `cpu=2,pods=1`. An error message can quote any text of a user."""
+    items = (item.partition("=") for item in text.split(","))
+    return {name: exact_quantity(amount) for name, _, amount in items if _QUANTITY.fullmatch(amount)}

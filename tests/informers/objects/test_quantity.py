@@ -2,7 +2,7 @@
 
 import pytest
 
-from informers.objects.quantity import parse_quantity
+from informers.objects.quantity import exceeds_whole_quota, parse_quantity
 
 
 @pytest.mark.parametrize(
@@ -22,3 +22,20 @@ def test_quantities_are_read_as_in_kubernetes(quantity: str | int, value: int) -
 def test_an_invalid_quantity_is_refused(quantity: str) -> None:
     with pytest.raises(ValueError, match="expected a quantity such as 512Mi"):
         parse_quantity(quantity)
+
+
+@pytest.mark.parametrize(
+    ("requested", "limited", "expected"),
+    [
+        ("cpu=3,pods=1", "cpu=2,pods=1", True),
+        ("cpu=2,pods=1", "cpu=2000m,pods=1", False),
+        ("everything", "nothing", False),
+        ("cpu=3", "pods=1", False),
+        ("cpu=many", "cpu=2", False),
+    ],
+)
+def test_only_a_valid_amount_above_its_limit_exceeds_a_whole_quota(
+    requested: str, limited: str, expected: bool
+) -> None:
+    message = f"exceeded quota: team, requested: {requested}, used: cpu=1, limited: {limited}"
+    assert exceeds_whole_quota(message) is expected
