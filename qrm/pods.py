@@ -40,15 +40,18 @@ class Pod:
     """Whether the kubelet protects the pod from the OOM killer, because the pod is Guaranteed or node-critical."""
     priority: int = field(init=False)
     """The OOM priority that the pod gets on the node. It is derived from the other fields."""
+    automatic: bool = field(init=False)
+    """Whether no annotation has asked for `priority`; see `qrm.oom.automatic`."""
     problem: str = field(init=False)
     """The reason why `priority` differs from what the pod asks for; "" if it does not differ."""
 
     def __post_init__(self) -> None:
-        priority, problem = priority_of(
+        assigned = priority_of(
             self.annotations, ceiling=self.ceiling, critical=self.critical, node_critical=self.node_critical
         )
-        object.__setattr__(self, "priority", priority)
-        object.__setattr__(self, "problem", problem)
+        object.__setattr__(self, "priority", assigned.priority)
+        object.__setattr__(self, "automatic", assigned.automatic)
+        object.__setattr__(self, "problem", assigned.problem)
 
     def __str__(self) -> str:
         return f"{self.namespace}/{self.name}"

@@ -13,6 +13,7 @@ import enum
 import json
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, Self
 
 from qrm.errors import InvalidOomPriority
@@ -136,24 +137,29 @@ class OomPriority(int):
         return cls(level.band[0] if parsed is None else parsed)
 
 
-class AutomaticPriority(OomPriority):
-    """A priority that no annotation has asked for: the default, or the priority of a critical pod.
+@dataclass(frozen=True, slots=True)
+class Assignment:
+    """The priority that a pod gets, and how the pod came to have that priority."""
 
-    Such a priority can be lower on a particular node; see `qrm.oom.automatic`.
+    priority: OomPriority
+    automatic: bool
+    """Whether no annotation has asked for the priority, which is then the default or the priority of a critical pod.
+
+    An automatic priority can be lower on a particular node; see `qrm.oom.automatic`.
     """
+    problem: str
+    """Why the pod does not get the priority that it asks for; "" if there is no problem."""
 
 
 def priority_of(
     annotations: Mapping[str, str], *, ceiling: int = LAST, critical: bool = False, node_critical: bool = False
-) -> tuple[OomPriority, str]:
+) -> Assignment:
     """Return the priority that a pod gets on the node, and a description of any problem.
-
-    The description says why the pod does not get the priority that it asks for, and is "" if there is no problem.
 
     An integer outside the range that the pod's QoS level allows is replaced by the nearest priority in that range. Any
     other invalid value is treated as unset. A critical pod without a valid priority or QoS level gets `LAST`. A
     node-critical pod without a valid priority gets `IGNORED`, because the kubelet already protects it. These two
-    priorities, and the priority of a pod without annotations, are instances of `AutomaticPriority`.
+    priorities, and the priority of a pod without annotations, are automatic.
 
     No pod gets a priority above `ceiling`. A pod may opt out of priorities, by asking for `IGNORED`, only if `ceiling`
     is 300. The reason is that a pod that opts out keeps the `oom_score_adj` that the kubelet gave it, which is very low
@@ -177,11 +183,11 @@ def priority_of(
     else:
         # `source` names what the pod asked for, for the error message. It is "" if the pod has no QoS level annotation.
         requested, source = default, annotations.get(LEVEL_KEY, "")
-    is_automatic = parsed is None and (critical or node_critical or not (problem or LEVEL_KEY in annotations))
-    kind = AutomaticPriority if is_automatic else OomPriority
+    automatic = parsed is None and (critical or node_critical or not (problem or LEVEL_KEY in annotations))
     needed = LAST if requested == IGNORED else requested
     if needed <= ceiling:
-        return kind(requested), problem
+        return Assignment(OomPriority(requested), automatic, problem)
     if source and not problem:
         problem = f"{source} needs a ceiling of {needed}, but the namespace has the ceiling {ceiling} (see --ceiling)"
-    return kind(min(default, ceiling) if parsed == IGNORED else ceiling), problem
+    capped = min(default, ceiling) if parsed == IGNORED else ceiling
+    return Assignment(OomPriority(capped), automatic, problem)

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Protocol
 
-from qrm.qos import IGNORED, LAST, AutomaticPriority
+from qrm.qos import IGNORED, LAST
 
 
 class Ranked(Protocol):
@@ -23,26 +23,22 @@ class Ranked(Protocol):
     @property
     def priority(self) -> int: ...
     @property
+    def automatic(self) -> bool: ...
+    @property
     def guaranteed(self) -> bool: ...
 
 
-def effective_priority(running: Iterable[Ranked]) -> Callable[[int], int]:
-    """Return a function that converts the priority of a pod to the priority that the pod has on this node.
+def effective_priority(running: Iterable[Ranked]) -> Callable[[Ranked], int]:
+    """Return a function that gives the priority that a pod or a container has on this node.
 
     :param running: all pods or containers that run on the node
     """
     ranked = [each for each in running if each.priority != IGNORED]
-    highest_requested = max((each.priority for each in ranked if not _is_automatic(each.priority)), default=IGNORED)
+    highest_requested = max((each.priority for each in ranked if not each.automatic), default=IGNORED)
     protected = (
         each.priority
         for each in ranked
-        if each.guaranteed
-        and each.priority >= highest_requested
-        and (each.priority >= 0 or _is_automatic(each.priority))
+        if each.guaranteed and each.priority >= highest_requested and (each.priority >= 0 or each.automatic)
     )
     limit = min(protected, default=LAST)
-    return lambda priority: min(priority, limit) if _is_automatic(priority) else priority
-
-
-def _is_automatic(priority: int) -> bool:
-    return isinstance(priority, AutomaticPriority)
+    return lambda each: min(each.priority, limit) if each.automatic else each.priority

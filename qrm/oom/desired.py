@@ -18,7 +18,7 @@ def desired_entries(pods: Iterable[Pod], resolver: Callable[[str], int | None]) 
     running = [pod for pod in pods if pod.containers and pod.priority != IGNORED]
     effective = effective_priority(running)
     return {
-        cgroup: effective(pod.priority)
+        cgroup: effective(pod)
         for pod in running
         for container in pod.containers.values()
         if (cgroup := resolver(container)) is not None

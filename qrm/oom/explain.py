@@ -28,9 +28,9 @@ def explain(containers: Iterable[Container], total: int, *, uses_map: bool = Fal
     everyone = sorted(containers, key=native_points, reverse=True)
     effective = effective_priority(everyone)
     ranked = [each for each in everyone if each.priority_applies]
-    highest = max((effective(each.priority) for each in ranked), default=LAST)
-    last_values = {} if uses_map else adjustments(each for each in ranked if effective(each.priority) == highest)
-    priority = {each: effective(each.priority) for each in ranked}
+    highest = max((effective(each) for each in ranked), default=LAST)
+    last_values = {} if uses_map else adjustments(each for each in ranked if effective(each) == highest)
+    priority = {each: effective(each) for each in ranked}
     if uses_map and ranked:
         opted_out = (each for each in everyone if each not in priority and each.native != EXEMPT)
         priority |= {each: default_priority(native_points(each), total, highest) for each in opted_out}
@@ -46,9 +46,9 @@ def explain(containers: Iterable[Container], total: int, *, uses_map: bool = Fal
         lines = ["While `pysedna qrm` runs here, Linux kills in this order when memory runs out:", "", *table(rows)]
     else:
         lines = ["No running pod has a priority: the kernel decides alone."]
-    if lowered := [each for each in order if effective(each.priority) < each.priority]:
+    if lowered := [each for each in order if effective(each) < each.priority]:
         lines += ["", "Lowered, so that a Guaranteed pod keeps its protection:"]
-        lines += [f"  {each.name}: from {each.priority} to {effective(each.priority)}" for each in lowered]
+        lines += [f"  {each.name}: from {each.priority} to {effective(each)}" for each in lowered]
     if apart := [container for container in everyone if container not in priority]:
         lines += ["", "Not in this order:"]
         for container in apart:
@@ -97,5 +97,5 @@ def estimate_containers(
             node_critical=known.node_critical,
         )
         name = f"{known}/{container}" if len(requests) > 1 else str(known)
-        found.append(Container(name=name, priority=known.priority, native=native, used=request, uid=known.uid))
+        found.append(Container(name, known.priority, native, used=request, uid=known.uid, automatic=known.automatic))
     return found

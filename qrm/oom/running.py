@@ -63,6 +63,7 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
                     Container(
                         name=f"{pod}/{name}" if name in names and len(names) > 1 else str(pod),
                         priority=pod.priority,
+                        automatic=pod.automatic,
                         native=native,
                         uid=pod.uid,
                         cgroup=path.removeprefix(finder.root),

@@ -41,7 +41,7 @@ def judge(kill: Kill, containers: Iterable[Container]) -> KillVerdict:
         command = f"{kill.command} (process {kill.pid})" if kill.command else f"process {kill.pid}"
         return KillVerdict(f"the kernel killed {command}, which belongs to no pod")
     effective = effective_priority(containers)
-    text = f"the kernel killed {victim.name} (priority {effective(victim.priority)})"
+    text = f"the kernel killed {victim.name} (priority {effective(victim)})"
     candidates = [container for container in containers if kill.limit and _is_below(container.cgroup, kill.limit)]
     of_pod = kill.limit == victim.cgroup.rpartition("/")[0] and all(
         container.uid == victim.uid for container in candidates
@@ -49,14 +49,12 @@ def judge(kill: Kill, containers: Iterable[Container]) -> KillVerdict:
     if of_pod or (kill.limit and _is_below(kill.limit, victim.cgroup)):
         return KillVerdict(f"{text}: it reached its own memory limit", victim, own_limit=True)
     less_important = [
-        container
-        for container in candidates
-        if container.priority_applies and effective(container.priority) < effective(victim.priority)
+        container for container in candidates if container.priority_applies and effective(container) < effective(victim)
     ]
     if not less_important or victim.priority == IGNORED:
         return KillVerdict(text, victim)
     spared = min(less_important, key=lambda container: container.priority)
-    text += f" although {spared.name} (priority {effective(spared.priority)}) was running"
+    text += f" although {spared.name} (priority {effective(spared)}) was running"
     return KillVerdict(text, victim, spared)
 
 

@@ -58,7 +58,7 @@ class Rules:
             priority = OomPriority.parse(annotations)
         except InvalidOomPriority as error:
             return Decision(f"{name}: {error}", _FIELD)
-        _, problem = priority_of(annotations, ceiling=self.ceilings.for_pod(namespace, annotations))
+        problem = priority_of(annotations, ceiling=self.ceilings.for_pod(namespace, annotations)).problem
         if problem:
             return Decision(f"{name}: {problem}")
         if priority is None and (unknown := _unknown_keys(annotations)):

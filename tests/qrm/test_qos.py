@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from qrm import InvalidOomPriority
-from qrm.qos import ENHANCEMENT_KEY, IGNORED, LAST, LEVEL_KEY, OomPriority, QoSLevel, priority_of, qos_level
+from qrm.qos import ENHANCEMENT_KEY, IGNORED, LAST, LEVEL_KEY, Assignment, OomPriority, QoSLevel, priority_of, qos_level
 
 SHARED, RECLAIMED, DEDICATED, SYSTEM = "shared_cores", "reclaimed_cores", "dedicated_cores", "system_cores"
 
@@ -57,9 +57,9 @@ def test_an_integer_outside_the_band_is_rejected_and_the_node_uses_the_nearest(
     given = annotations(level, oom_priority=value)
     with pytest.raises(InvalidOomPriority, match=f"is not allowed; {level} allows .* to .*, 300 .* and -300"):
         OomPriority.parse(given)
-    priority, problem = priority_of(given)
-    assert priority == used
-    assert "is not allowed" in problem
+    assigned = priority_of(given)
+    assert assigned.priority == used
+    assert "is not allowed" in assigned.problem
 
 
 @pytest.mark.parametrize("value", ["", " 5", "five", "5.0", "٣", "1e2", 5.0, True, None, [5], {"a": 5}, "9" * 100])
@@ -67,14 +67,14 @@ def test_anything_else_is_rejected_and_counts_as_unset_on_the_node(value: object
     given = annotations(DEDICATED, oom_priority=value)
     with pytest.raises(InvalidOomPriority, match="expected an integer, got"):
         OomPriority.parse(given)
-    assert priority_of(given)[0] == 100
+    assert priority_of(given).priority == 100
 
 
 @pytest.mark.parametrize("text", ["", "{", '{"oom_priority": 150,}', "[]", "5", "null", "[" * 100_000, '{"a": NaN}'])
 def test_an_enhancement_that_is_not_a_json_object_is_rejected(text: str) -> None:
     with pytest.raises(InvalidOomPriority, match="memory_enhancement: "):
         OomPriority.parse({ENHANCEMENT_KEY: text})
-    assert priority_of({ENHANCEMENT_KEY: text})[0] == 0
+    assert priority_of({ENHANCEMENT_KEY: text}).priority == 0
 
 
 @pytest.mark.parametrize(("level", "lowest"), [(None, 0), (RECLAIMED, -100), (DEDICATED, 100), (SYSTEM, 200)])
@@ -82,24 +82,25 @@ def test_a_pod_without_a_priority_gets_the_lowest_of_its_band(level: str | None,
     for silent in (annotations(level), annotations(level, numa_binding="true")):
         assert OomPriority.parse(silent) is None
         assert OomPriority.effective(qos_level(silent), None) == lowest
-        assert priority_of(silent) == (lowest, "")
+        assert priority_of(silent) == Assignment(OomPriority(lowest), automatic=LEVEL_KEY not in silent, problem="")
 
 
 def test_a_node_critical_pod_is_ignored_unless_it_has_a_priority() -> None:
-    assert priority_of({}, node_critical=True) == (IGNORED, "")
-    assert priority_of(annotations(oom_priority=7), node_critical=True) == (7, "")
+    assert priority_of({}, node_critical=True) == Assignment(OomPriority(IGNORED), automatic=True, problem="")
+    annotated = priority_of(annotations(oom_priority=7), node_critical=True)
+    assert annotated == Assignment(OomPriority(7), automatic=False, problem="")
 
 
 def test_an_unknown_level_is_rejected_with_the_known_ones() -> None:
     with pytest.raises(InvalidOomPriority, match=r"expected one of reclaimed_cores, shared_cores, .* got 'gold'"):
         OomPriority.parse({LEVEL_KEY: "gold"})
-    assert priority_of({LEVEL_KEY: "gold"})[0] == 0
+    assert priority_of({LEVEL_KEY: "gold"}).priority == 0
 
 
 @pytest.mark.parametrize("key", [LEVEL_KEY, ENHANCEMENT_KEY])
 @pytest.mark.parametrize("text", ["x" * 10**5, json.dumps("x" * 10**5), json.dumps({"oom_priority": "x" * 10**5})])
 def test_a_message_about_a_long_annotation_is_short(key: str, text: str) -> None:
-    assert 0 < len(priority_of({key: text})[1]) < 300
+    assert 0 < len(priority_of({key: text}).problem) < 300
 
 
 # What Katalyst's agent makes of the text of `oom_priority` (katalyst-core d8c28ea1, April 2026). None: it skips it.
@@ -136,10 +137,10 @@ KATALYST = [
 def test_a_pod_gets_the_priority_that_katalyst_gives_it(level: str, text: str | None, katalyst: int | None) -> None:
     given = annotations(level) if text is None else annotations(level, oom_priority=text)
     unset = OomPriority.effective(QoSLevel(level), None)
-    assert priority_of(given)[0] == (unset if katalyst is None else katalyst)
+    assert priority_of(given).priority == (unset if katalyst is None else katalyst)
 
 
 @given(st.sampled_from(QoSLevel), st.one_of(st.integers(), st.text(), st.floats(), st.none(), st.booleans()))
 def test_every_pod_gets_a_priority_that_its_level_allows(level: QoSLevel, value: object) -> None:
-    priority, _ = priority_of(annotations(level.value, oom_priority=value))
+    priority = priority_of(annotations(level.value, oom_priority=value)).priority
     assert priority in level.band or priority in (LAST, IGNORED)

@@ -69,3 +69,8 @@ def test_a_pod_on_another_machine_is_estimated_from_its_granted_requests(
         "status": {"qosClass": "Burstable", "containerStatuses": [{"name": "a", **granted}]},
     }
     assert [(each.used // MIB, each.native) for each in estimate_containers(pod, 1000 * MIB)] == expected
+
+
+def test_an_estimated_container_without_annotations_has_an_automatic_priority() -> None:
+    pod = {"metadata": {"name": "a", "uid": "a"}, "spec": {"containers": [{"name": "main"}]}}
+    assert [each.automatic for each in estimate_containers(pod, 1000 * MIB)] == [True]

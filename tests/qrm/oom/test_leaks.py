@@ -17,7 +17,7 @@ from qrm.oom.explain import explain
 from qrm.oom.order import Container, adjustments, default_priority, kubelet_score_adj, points
 from qrm.oom.verdict import judge
 from qrm.pods import Pod
-from qrm.qos import ENHANCEMENT_KEY, IGNORED, LEVEL_KEY, AutomaticPriority
+from qrm.qos import ENHANCEMENT_KEY, IGNORED, LEVEL_KEY
 from tests.qrm.oom.test_verdict import kill
 
 MIB = 1 << 20
@@ -43,7 +43,8 @@ def pod(name: str, qos_class: str, kind: str = "", priority: int | None = None, 
 def container(name: str, qos_class: str, mib: int = 10, kind: str = "", *others: int | None) -> Container:
     """The container of a `pod` that uses as much memory as it requests."""
     native = kubelet_score_adj(qos_class, request=mib * MIB, capacity=TOTAL, node_critical=kind == NODE_CRITICAL)
-    return Container(name, pod(name, qos_class, kind, *others).priority, native, mib * MIB, uid=name)
+    of = pod(name, qos_class, kind, *others)
+    return Container(name, of.priority, native, mib * MIB, uid=name, automatic=of.automatic)
 
 
 def host_program(score_adj: int = 0, mib: int = 0, name: str = "host") -> Container:
@@ -65,7 +66,7 @@ def with_score_adj(running: Sequence[Container]) -> Container:
 
 def with_map(running: Sequence[Container]) -> Container:
     """tests/qrm/bpf/test_evaluator.py checks that the BPF program has this order."""
-    entries = {each: effective_priority(running)(each.priority) for each in running if each.priority_applies}
+    entries = {each: effective_priority(running)(each) for each in running if each.priority_applies}
     highest = max(entries.values(), default=0)
     return min(
         running, key=lambda each: (entries.get(each, default_priority(score(each), TOTAL, highest)), -score(each))
@@ -94,7 +95,7 @@ DATABASE = container("database", "Guaranteed", 200)
 
 
 def annotated(base: Container, priority: int) -> Container:
-    return replace(base, priority=pod(base.name, "", priority=priority).priority)
+    return replace(base, priority=pod(base.name, "", priority=priority).priority, automatic=False)
 
 
 @pytest.mark.parametrize(
@@ -162,7 +163,7 @@ def test_a_leaking_pod_takes_no_host_process_with_a_score_below_a_tenth(
     *others, leak = node
     assume(leak.priority_applies)
     # docs/internals/oom-priority.md explains why the promise ends if a lowered critical pod meets a full node.
-    has_lowered_pod = any(effective_priority(node)(each.priority) < each.priority for each in node)
+    has_lowered_pod = any(effective_priority(node)(each) < each.priority for each in node)
     assume(backend is with_map or not has_lowered_pod or sum(each.used for each in others) <= 0.9 * TOTAL)
     only_with_the_agent = set(kills(others, leak, backend)) - set(kills(others, leak, without_agent))
     tenth = points(TOTAL // 10, 0, TOTAL)
@@ -173,7 +174,7 @@ def test_a_leaking_pod_takes_no_host_process_with_a_score_below_a_tenth(
 @given(ANNOTATED)
 def test_annotated_pods_die_in_order_whatever_leaks(backend: Backend, node: list[Container]) -> None:
     *others, leak = node
-    running = {each for each in node if each.priority_applies and not isinstance(each.priority, AutomaticPriority)}
+    running = {each for each in node if each.priority_applies and not each.automatic}
     for victim in filter(running.__contains__, kills(others, leak, backend)):
         assert victim.priority == min(each.priority for each in running)
         running.remove(victim)

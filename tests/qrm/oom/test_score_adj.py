@@ -9,6 +9,7 @@ import signal
 import subprocess
 import uuid
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -648,3 +649,9 @@ def test_a_node_without_visible_cgroups_is_an_error_and_changes_nothing(node: No
 
 def exhausted(*_: object, **__: object) -> None:
     raise OSError(24, "Too many open files")
+
+
+def test_a_running_container_knows_whether_its_priority_is_automatic(node: Node) -> None:
+    pods = [node.pod("annotated", 50, 0), replace(node.pod("plain", 0, 0), annotations={})]
+    containers = running.running_containers(pods, CgroupFinder(node.root))
+    assert [each.automatic for each in containers] == [False, True]

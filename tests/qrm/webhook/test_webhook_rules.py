@@ -31,7 +31,7 @@ def decide(new: Any, old: Any = None, *, namespace: str = "shop", rules: Rules |
 @pytest.mark.parametrize("value", [5, "250", -5, 1000, "five", 5.0, None])
 def test_the_webhook_rejects_the_same_input_as_the_parser_with_the_same_message(value: object, level: str) -> None:
     annotations = priority(value, level)
-    _, problem = priority_of(annotations)
+    problem = priority_of(annotations).problem
     invalid = Decision(f"pod shop/web-0: {problem}", "metadata.annotations")
     assert decide(pod(annotations)) == (invalid if problem else Decision())
 
@@ -64,7 +64,7 @@ def test_an_update_is_checked_if_it_changes_the_level_or_the_priority(
 def test_the_webhook_forbids_pods_that_the_agent_would_limit_with_the_same_message(
     annotations: dict[str, str], old: Any
 ) -> None:
-    _, problem = priority_of(annotations, ceiling=0)
+    problem = priority_of(annotations, ceiling=0).problem
     assert decide(pod(annotations), old, rules=Rules()) == Decision(f"pod shop/web-0: {problem}")
     assert decide(pod(annotations), old, rules=Rules(), namespace="kube-system") == Decision()
     assert decide(pod({**annotations, MIRROR_KEY: "hash"}), old, rules=Rules()) == Decision()
