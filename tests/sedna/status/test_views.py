@@ -121,7 +121,7 @@ def test_the_page_and_the_command_name_the_same_cause_until_it_is_gone(
 
 
 def test_both_views_know_of_an_ignored_edit_and_of_the_pod_of_a_deleted_job(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(JobReconciler, "reconcile", lambda *_: None)
+    monkeypatch.setattr(JobReconciler, "__call__", lambda *_: None)
     client: Any = FakeClient(kinds=crds())
     jobs, pods = client.resource("sedna.io/v1alpha1", "FederatedLearningJob"), client.resource("v1", "Pod")
     jobs.create(JOB)
