@@ -33,7 +33,7 @@ def test_the_installed_wheel_works_in_an_empty_environment(tmp_path: Path) -> No
     run(python, "-m", "pip", "install", "--quiet", "--constraint", ROOT / "constraints.txt", wheel)
     run(python, "-c", f"import {', '.join(PACKAGES.split())}")
     assert "Run an operator" in run(pysedna, "--help")
-    run(python, "-m", "pip", "install", "--quiet", "--constraint", ROOT / "constraints.txt", f"{wheel}[models]")
+    run(python, "-m", "pip", "install", "--quiet", "--constraint", ROOT / "constraints.txt", "pysedna[models]")
     with LocalCluster() as cluster:
         command = [pysedna, "run", "--install-crds", "--no-leader-elect", f"--kubeconfig={cluster.kubeconfig}"]
         with subprocess.Popen([*command, ROOT / "examples/pages.py"], cwd=tmp_path) as operator:

@@ -39,4 +39,5 @@ def add_install_hint(error: Exception) -> None:
 
 
 def _advice(extra: str) -> str:
-    return f"run pip install '.[{extra}]' in your checkout of pysedna"
+    # pip keeps the installed pysedna, wherever that came from, and adds only the dependencies of the extra.
+    return f"run pip install 'pysedna[{extra}]'"
