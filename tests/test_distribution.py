@@ -50,6 +50,7 @@ def test_the_installed_wheel_works_in_an_empty_environment(tmp_path: Path) -> No
     run(pysedna, "new", "backups")
     expected = ".dockerignore Dockerfile README.md example.yaml manifests pyproject.toml src tests"
     assert sorted(path.name for path in (tmp_path / "backups").iterdir()) == expected.split()
+    assert f"]=={wheel.name.split('-')[1]}'" in (tmp_path / "backups/Dockerfile").read_text()
     run(python, "-m", "pip", "install", "--quiet", "./backups")  # as in its image; the module reads a data file
     shutil.rmtree(tmp_path / "backups/src")
     spec = run(pysedna, "crds", "backups.controller").split("\nspec:\n")[1]

@@ -1,5 +1,6 @@
 """`pysedna new`: writes a small project with a controller, from the files in the directory `project`."""
 
+import importlib.metadata
 import importlib.util
 import keyword
 import sys
@@ -68,13 +69,13 @@ def _copy_template(directory: Path, package: str, shape: str) -> None:
         f"src/{package}": ("controller.py", *_SHAPES[shape]),
         "tests": ("test_controller.py",),
     }
-    about = (of_shape / "about.md").read_text()
+    about, version = (of_shape / "about.md").read_text(), importlib.metadata.version("pysedna")
     for source, files in ((TEMPLATE, _COMMON), (of_shape, own)):
         for place, names in files.items():
             (directory / place).mkdir(parents=True, exist_ok=True)
             for file in names:
                 # The template stores dotfiles without the dot, because copies and builds tend to lose hidden files.
-                text = (source / file.lstrip(".")).read_text().replace("ABOUT", about)
+                text = (source / file.lstrip(".")).read_text().replace("ABOUT", about).replace("VERSION", version)
                 (directory / place / file).write_text(
                     text.replace("PROJECT", directory.name).replace("PACKAGE", package)
                 )
