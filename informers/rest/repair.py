@@ -59,7 +59,8 @@ def repair_text(data: bytes) -> bytes:
 
 
 def is_repaired(data: bytes) -> bool:
-    """Return whether `repair_text` has replaced something in this JSON. An escaped backslash begins no escape."""
+    """Return whether `repair_text` has replaced something in this JSON."""
+    # A string with the literal text \uFFFD has two backslashes in JSON, and must not count as a replacement.
     return REPLACEMENT in data.replace(b"\\\\", b"")
 
 

@@ -35,7 +35,7 @@ class Terms(NamedTuple):
 
 
 class _Registry:
-    """Needs no lock, because each operation on the set is atomic."""
+    """The terms of this process. The registry needs no lock, because each operation on its set is atomic."""
 
     def __init__(self) -> None:
         self.checks: set[Callable[[], bool]] = set()

@@ -60,7 +60,7 @@ def is_updated(child: Record) -> bool:
 
 
 def is_left(child: Record, world: World, running: Sequence[Controller]) -> bool:
-    """Return whether the child is kept although it is no longer desired, so that no controller repairs it."""
+    """Return whether the child still exists but is no longer desired. No controller repairs such a child."""
     obj = Object.from_dict(child.obj)
     owner = world.records.get(obj.annotations.get(OWNER_UID, ""))
     found = [each.reconciler for each in running if each.name == obj.labels.get(CONTROLLER)]
