@@ -1,4 +1,4 @@
-"""Managers that are stopped when the test ends."""
+"""Managers and reconcilers that are stopped when the test ends."""
 
 from __future__ import annotations
 
@@ -7,6 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from pysedna.controller import Manager
+from pysedna.testing import FakeClient
+from tests.controller.children.apps import definition
+from tests.controller.children.program import Programs
 from tests.support.managers import RunManager, RunningManager
 from tests.support.waiting import TIMEOUT
 
@@ -25,6 +28,13 @@ def run() -> Iterator[RunManager]:
         running.request_stop()
     for running in started:
         running.wait()
+
+
+@pytest.fixture
+def programs() -> Iterator[Programs]:
+    """Runs reconcilers step by step, on a fake API server that has the kind `APP`."""
+    with Programs(FakeClient(kinds=[definition()])) as programs:
+        yield programs
 
 
 @pytest.fixture

@@ -1,7 +1,6 @@
 """An add-on takes nothing over, and writes to its object only if its code asks for that or a child needs it."""
 
 import secrets
-from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Annotated, Any
@@ -40,7 +39,6 @@ from tests.controller.children.apps import (
     Json,
     child,
     condition,
-    definition,
     job,
     naming,
 )
@@ -84,12 +82,6 @@ def model(status: object = None, kind: tuple[str, str] = APP) -> type:
 
 def nothing(obj: Any, context: Context) -> None:
     pass
-
-
-@pytest.fixture
-def programs() -> Iterator[Programs]:
-    with Programs(FakeClient(kinds=[definition()])) as programs:
-        yield programs
 
 
 @pytest.fixture

@@ -1,20 +1,11 @@
 """A Job that `finalize` starts, such as a last backup, ends before the object and its other children are deleted."""
 
-from collections.abc import Iterator
-
 import pytest
 
 from informers import Json
 from pysedna.controller import Context
-from pysedna.testing import FakeClient
-from tests.controller.children.apps import APP, JOB, MAP, App, child, condition, definition, job, naming
+from tests.controller.children.apps import APP, JOB, MAP, App, child, condition, job, naming
 from tests.controller.children.program import Programs
-
-
-@pytest.fixture
-def programs() -> Iterator[Programs]:
-    with Programs(FakeClient(kinds=[definition()])) as programs:
-        yield programs
 
 
 def back_up(_: Json, context: Context) -> None:

@@ -1,14 +1,13 @@
 """An operator that selects its objects by label lets go of an object whose label moves it to another operator."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import pytest
 
 from informers import ObjectKey
 from pysedna.controller import CacheOptions, Context, Owns, generation_changed
-from pysedna.testing import FakeClient
-from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, definition, job, naming
+from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, job, naming
 from tests.controller.children.program import Programs
 
 ROLE = ("rbac.authorization.k8s.io/v1", "ClusterRole")
@@ -22,12 +21,6 @@ WRITES = {
     "a deletion": [KEPT, FIRST_JOB],
     "a replacement": [KEPT, SURPLUS, job("migrate:2")],
 }
-
-
-@pytest.fixture
-def programs() -> Iterator[Programs]:
-    with Programs(FakeClient(kinds=[definition()])) as programs:
-        yield programs
 
 
 @pytest.fixture
