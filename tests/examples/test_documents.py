@@ -260,7 +260,10 @@ def test_the_credential_that_is_shown_is_renewed_only_when_it_is_due_or_lost() -
     second = token_at(3601)
     assert first != second == token_at(3602)
     secrets.delete("default/a")
-    assert token_at(3603) != second
+    third = token_at(3603)
+    assert third != second
+    secrets.patch("default/a", {"data": {"token": None}})
+    assert token_at(3604) != third
 
 
 def test_the_opening_example_of_leader_election_leads_until_it_is_stopped() -> None:
