@@ -31,7 +31,9 @@ def test_the_object_stays_until_the_job_has_succeeded(programs: Programs, end: s
     assert bool(programs.client.resource(APP).list().items) == waits
 
 
-def test_in_a_deletion_in_the_foreground_the_job_starts_after_the_garbage_collector_has_finished(programs: Programs) -> None:
+def test_in_a_deletion_in_the_foreground_the_job_starts_after_the_garbage_collector_has_finished(
+    programs: Programs,
+) -> None:
     app = App(programs.client)
     programs.start(APP, naming([]), finalize=back_up, owns=[JOB])
     programs.settle()
