@@ -8,7 +8,7 @@ import pytest
 from informers import Json
 from pysedna.controller import Context
 from pysedna.testing import FakeClient
-from tests.controller.children.apps import APP, JOB, MAP, App, child, condition, definition, job, naming
+from tests.controller.children.apps import APP, JOB, MAP, POD, App, child, condition, definition, job, naming, pod_spec
 from tests.controller.children.program import Programs
 
 
@@ -48,13 +48,42 @@ def test_in_a_deletion_in_the_foreground_the_job_starts_after_the_garbage_collec
     assert "Job default/a" in condition(app.get())["message"]
 
 
-def test_a_job_from_before_the_deletion_does_not_hold_up_the_deletion() -> None:
+def test_a_job_that_reconcile_has_created_does_not_hold_up_the_deletion(programs: Programs) -> None:
+    App(programs.client)
+    programs.start(APP, back_up, finalize=back_up, owns=[JOB])
+    programs.settle()
+    programs.client.resource(APP).delete("default/a")
+    programs.settle(1)
+    assert not programs.client.resource(APP).list().items
+
+
+def test_the_job_of_an_opt_out_is_awaited_after_an_edit_and_a_later_deletion() -> None:
+    def finalize(obj: Json, context: Context) -> None:
+        context.apply_children([job("backup:1", activeDeadlineSeconds=obj["spec"]["seconds"])], prune=False)
+
     now = Mock(return_value=time.time())
     with Programs(FakeClient(kinds=[definition()], now=now)) as programs:
-        App(programs.client)
-        programs.start(APP, back_up, finalize=back_up, owns=[JOB])
+        app = App(programs.client)
+        programs.start(APP, naming([]), finalize=finalize, owns=[JOB], manages=lambda obj: not obj.get("spec"))
         programs.settle()
+        for seconds in (100, 200):
+            app.edit(APP, {"spec": {"seconds": seconds}})
+            programs.settle(1)
+            assert app.get(JOB)["spec"]["activeDeadlineSeconds"] == seconds
+
         now.return_value += 60
         programs.client.resource(APP).delete("default/a")
         programs.settle(1)
-        assert not programs.client.resource(APP).list().items
+        assert "Job default/a" in condition(app.get())["message"]
+
+
+def test_the_job_of_a_pod_is_awaited_beyond_the_grace_period(programs: Programs) -> None:
+    pods = programs.client.resource(POD)
+    pods.create({"metadata": {"namespace": "default", "name": "a"}, "spec": {**pod_spec(), "nodeName": "node"}})
+    programs.start(POD, naming([]), finalize=back_up, owns=[JOB])
+    programs.settle()
+    pods.delete("default/a")
+    programs.settle(1)
+    pods.delete("default/a", grace_period=0)
+    programs.settle(1)
+    assert pods.get("default/a").finalizers
