@@ -52,6 +52,12 @@ rules:
 - apiGroups:
   - ''
   resources:
+  - resourcequotas
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
   - services
   verbs:
   - get
