@@ -43,8 +43,8 @@ _RULES = (
     ),
     _Rule(
         r"exceeded quota: (?P<name>[^,\s]+), " + _REST,
-        "Quota {name} of {namespace} is used up",
-        "Raise the quota, or wait until other workloads have finished.",
+        "Quota {name} of {namespace} has no room for workers",
+        "Raise the quota, or lower the requests in the job's template. If other workloads use the quota, you can wait.",
         ("kubectl", "describe", "resourcequota", "{name}", "-n", "{namespace}"),
     ),
     _Rule(

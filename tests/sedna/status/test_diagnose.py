@@ -102,7 +102,7 @@ CAUSES = {
     ),
     "a quota is used up": (
         [pending(FORBIDDEN + "exceeded quota: compute, requested: pods=1, used: pods=10, limited: pods=10")],
-        "Quota compute of ns is used up",
+        "Quota compute of ns has no room for workers",
         "Raise the quota",
         "kubectl describe resourcequota compute -n ns",
     ),
@@ -243,7 +243,7 @@ def test_a_node_without_workers_may_be_away_for_a_moment() -> None:
 def test_a_service_reports_why_its_deployment_has_no_pods() -> None:
     message = 'edge worker: Deployment x: pods "x" is forbidden: exceeded quota: compute, requested: pods=1'
     service = job("s", condition("Running", "False"), condition("Failed", message=message), kind=JI)
-    assert only(diagnose(snapshot(seen(service)), NOW)).title == "Quota compute of ns is used up"
+    assert only(diagnose(snapshot(seen(service)), NOW)).title == "Quota compute of ns has no room for workers"
 
 
 def test_a_warning_about_a_pod_explains_why_it_does_not_start() -> None:
