@@ -61,10 +61,10 @@ def test_the_installed_wheel_works_in_an_empty_environment(tmp_path: Path) -> No
 @pytest.mark.skipif(not (ROOT / ".git").exists(), reason="needs a git repository")
 def test_the_page_on_pypi_has_only_absolute_links_to_existing_files(tmp_path: Path) -> None:
     address = "https://example.com/team/pysedna"
-    subprocess.run([sys.executable, ".ci/add-address", address, "v1", tmp_path], cwd=ROOT, check=True)
+    subprocess.run([sys.executable, ".ci/add-address", f"{address}.git", "v1", tmp_path], cwd=ROOT, check=True)
     links = re.findall(r'(?:\]\(|src="|href="|\]: )([^)"#\s]+)', (tmp_path / "README.md").read_text())
     assert [link for link in links if not link.startswith("https://")] == []
-    ours = [link.partition("/v1/")[2] for link in links if link.startswith(address)]
+    ours = [link.partition("/v1/")[2] for link in links if link.startswith(f"{address}/")]
     assert ours
     assert [path for path in ours if not (ROOT / path).exists()] == []
     assert f"Source = {address}\n" in (tmp_path / "setup.cfg").read_text()
