@@ -48,4 +48,6 @@ def releases(project: str) -> Releases:
 
 def _load(name: str) -> Any:
     folder = os.environ.get("RELEASES") or pytest.skip("RELEASES does not name a folder with published manifests")
-    return json.loads(lzma.decompress(Path(folder, f"{name}.json.xz").read_bytes()))
+    if not (file := Path(folder, f"{name}.json.xz")).exists():
+        pytest.skip(f"the folder in RELEASES has no {file.name}")
+    return json.loads(lzma.decompress(file.read_bytes()))
