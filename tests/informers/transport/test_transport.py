@@ -267,7 +267,7 @@ def test_a_write_is_sent_once(serve, connect):
 )
 def test_an_answer_says_whether_a_write_may_have_been_applied(serve, connect, code, applied):
     server = serve(lambda connection, request: connection.answer(status(code, ""), code))
-    with pytest.raises(Exception, match="no") as caught:
+    with pytest.raises(ApiError) as caught:
         connect(server).resource("v1", "Pod").create(POD)
     assert caught.value.maybe_applied is applied
 
