@@ -1,6 +1,7 @@
 """A Job that `finalize` starts, such as a last backup, ends before the object and its other children are deleted."""
 
 import time
+from typing import Any
 from unittest.mock import Mock
 
 import pytest
@@ -16,12 +17,21 @@ def back_up(_: Json, context: Context) -> None:
     context.apply_children([job("backup:1")], prune=False)
 
 
+def back_up_once(obj: Json, context: Context) -> None:
+    if not context.children(JOB):
+        back_up(obj, context)
+
+
+@pytest.mark.parametrize("finalize", [back_up, back_up_once])
 @pytest.mark.parametrize(("end", "waits"), [("Complete", False), ("Failed", True)])
-def test_the_object_stays_until_the_job_has_succeeded(programs: Programs, end: str, waits: bool) -> None:
+def test_the_object_stays_until_the_job_has_succeeded(programs: Programs, finalize: Any, end: str, waits: bool) -> None:
     app = App(programs.client)
-    programs.start(APP, naming([child(MAP)]), finalize=back_up, owns=[MAP, JOB])
+    programs.start(APP, naming([child(MAP)]), finalize=finalize, owns=[MAP, JOB])
     programs.settle()
     programs.client.resource(APP).delete("default/a")
+    programs.settle(1)
+    app.edit(JOB, {"status": {"active": 1}}, subresource="status")
+    app.edit(APP, {"metadata": {"labels": {"cause": "another-call"}}})
     programs.settle(1)
     assert "Job default/a" in condition(app.get())["message"]
     assert app.get(MAP)
@@ -29,6 +39,20 @@ def test_the_object_stays_until_the_job_has_succeeded(programs: Programs, end: s
     app.edit(JOB, {"status": {"conditions": [{"type": end, "status": "True"}]}}, subresource="status")
     programs.settle(1)
     assert bool(programs.client.resource(APP).list().items) == waits
+
+
+def test_finalize_gives_up_on_its_job_by_pruning_the_job(programs: Programs) -> None:
+    def finalize(obj: Json, context: Context) -> None:
+        context.apply_children([] if obj.get("spec") else [job("backup:1")])
+
+    app = App(programs.client)
+    programs.start(APP, naming([]), finalize=finalize, owns=[JOB])
+    programs.settle()
+    programs.client.resource(APP).delete("default/a")
+    programs.settle(1)
+    app.edit(APP, {"spec": {"skipBackup": True}})
+    programs.settle(1)
+    assert not programs.client.resource(APP).list().items
 
 
 def test_in_a_deletion_in_the_foreground_the_job_starts_after_the_garbage_collector_has_finished(
