@@ -33,6 +33,13 @@ rules:
 - apiGroups:
   - ''
   resources:
+  - limitranges
+  - resourcequotas
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
   - nodes
   - secrets
   verbs:
@@ -49,12 +56,6 @@ rules:
   - create
   - patch
   - delete
-- apiGroups:
-  - ''
-  resources:
-  - resourcequotas
-  verbs:
-  - list
 - apiGroups:
   - ''
   resources:

@@ -19,6 +19,7 @@ GPU = "example.com/gpu"
         ({"limits": {"cpu": 2}, "requests": {"cpu": 1}}, {"hard": {"cpu": "4"}}, None),
         ({"limits": {"cpu": 2}, "requests": {"cpu": 1}}, {"hard": {"limits.cpu": "4"}}, "limits.cpu=6"),
         ({"limits": {GPU: 1}}, {"hard": {f"requests.{GPU}": "2"}}, f"requests.{GPU}=3"),
+        ({"limits": {GPU: 1}}, {"hard": {f"limits.{GPU}": "2"}}, None),
         ({}, {"hard": {"count/pods": "2"}}, "count/pods=3"),
         ({}, {"hard": {"pods": "3", "services": "0", "requests.storage": "0"}}, None),
         ({}, {"hard": {"pods": "0"}, "scopes": ["Terminating"]}, None),
@@ -32,5 +33,20 @@ GPU = "example.com/gpu"
 def test_three_pods_count_as_kubernetes_counts_them(resources: Any, spec: Any, requested: str | None) -> None:
     pods = [{"spec": {"containers": [{"resources": resources}]}}] * 3
     quotas = [Object.from_dict({"metadata": {"name": "team"}, "spec": spec})]
-    message = exceeded_quota(pods, quotas)
+    message = exceeded_quota(pods, quotas, [])
     assert (message and message.split(", ")[1].removeprefix("requested: ")) == requested
+
+
+@pytest.mark.parametrize(
+    ("spec", "cpus"),
+    [
+        ({"containers": [{}, {}]}, 4),
+        ({"containers": [{"resources": {"limits": {"cpu": 1}}}]}, 1),
+        ({"containers": [{}], "initContainers": [{"restartPolicy": "Always"}, {}]}, 4),
+    ],
+)
+def test_sidecars_and_the_defaults_of_a_limit_range_count(spec: Any, cpus: int) -> None:
+    limits = [{"type": "Container", "default": {"cpu": "3"}, "defaultRequest": {"cpu": "2"}}]
+    ranges = [Object.from_dict({"metadata": {"name": "team"}, "spec": {"limits": limits}})]
+    quotas = [Object.from_dict({"metadata": {"name": "team"}, "spec": {"hard": {"cpu": "0"}}})]
+    assert f"requested: cpu={cpus}," in str(exceeded_quota([{"spec": spec}], quotas, ranges))
