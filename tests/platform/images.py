@@ -50,6 +50,8 @@ class Images:
             pod["metadata"].setdefault("annotations", {})["simulate.pysedna.io/exit-code"] = "1"
         if folder.exists():
             del spec["securityContext"], container["securityContext"]  # a process node cannot provide them
+            # The image's folder and the kubeconfig are normally in the machine's /tmp, which the volume would hide.
+            container["volumeMounts"] = [each for each in container["volumeMounts"] if each["mountPath"] != "/tmp"]
             variables = {"PYTHONPATH": ROOT, "KUBECONFIG": self._kubeconfig(namespace, spec["serviceAccountName"])}
             container.setdefault("env", []).extend({"name": key, "value": str(path)} for key, path in variables.items())
             container["args"].append(f"--lease-namespace={namespace}")  # a real pod finds it beside its token
