@@ -15,6 +15,7 @@ import pytest
 
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs.rollouts.progress import Progress
+from pysedna.sedna.jobs.rollouts.records import Fetched
 from tests.sedna.fleet.fleet import SHARED, Fleet, running_fleet
 from tests.sedna.fleet.kubelets import MISSING_IMAGE, Change
 from tests.sedna.jobs.rollouts.fleet import crds_that_drop_our_status
@@ -110,6 +111,13 @@ class Scene:
             assert changes() == [Change(site, None), Change(site, GOOD)]
 
     def retry(self) -> None:
+        """The site that has failed goes first only if it has downloaded the model again, so wait for that download."""
+
+        def is_prepared() -> bool:
+            progress = self.wait_for("Halted", CRASHING)
+            return any(each.failure and isinstance(each.download, Fetched) for each in progress.waiting)
+
+        self.fleet.until(is_prepared, "the site that has failed is prepared")
         with self.fleet.phase("a retry", may_be_down=1) as changes:
             site = self.resume("retry")
             self.fleet.until(changes, "a site tries the model again")
