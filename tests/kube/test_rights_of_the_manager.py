@@ -65,6 +65,7 @@ POLICY = {
 # What only a race, or an admission plugin instead of a request, makes use of.
 SELDOM = {
     ("list", "", "events"),  # only while the status page shows a pod that does not start
+    ("list", "", "limitranges"),  # only for an edit in a namespace that has a quota
     ("get", "", "pods"),
     ("get", "", "services"),
     ("get", "apps", "controllerrevisions"),  # only if the cache of a rollout's records lags
@@ -304,7 +305,8 @@ def test_the_demo_needs_exactly_the_permissions_that_the_manager_is_granted(
     assert used <= granted() | granted("edge.yaml")
     assert granted() - used <= SELDOM
     listed = {(group, resource) for verb, group, resource in granted() if verb == "list"}
-    assert {("watch", *resource) for resource in listed - {("", "events")}} <= used
+    uncached = {("", "events"), ("", "limitranges"), ("", "resourcequotas")}
+    assert {("watch", *resource) for resource in listed - uncached} <= used
 
 
 def test_block_owner_deletion_needs_the_rule_for_finalizers(plane: ControlPlane, itself: Client) -> None:
