@@ -40,7 +40,7 @@ class JobMemory:
     :param terminating: since when a pod has been terminating, on the manager's clock.
     :param unaccepted: since when a pod has been waiting for its kubelet, on the manager's clock.
     :param rejections: why the API server has rejected a child in the last reconcile, by the child's name.
-    :param refusal: the result of the last check of an edit.
+    :param refusal: the result of the last dry runs for an edit.
     :param backoffs: the failed writes outside `apply_children`, by their verb, kind and key.
     """
 
