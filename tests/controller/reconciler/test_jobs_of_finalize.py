@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from informers import Json
-from pysedna.controller import Context
+from pysedna.controller import Context, Owns
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, JOB, MAP, POD, App, child, condition, definition, job, naming, pod_spec
 from tests.controller.children.program import Programs
@@ -23,10 +23,13 @@ def back_up_once(obj: Json, context: Context) -> None:
 
 
 @pytest.mark.parametrize("finalize", [back_up, back_up_once])
+@pytest.mark.parametrize("jobs", [JOB, Owns(JOB, metadata_only=True)], ids=["whole Jobs", "only metadata"])
 @pytest.mark.parametrize(("end", "waits"), [("Complete", False), ("Failed", True)])
-def test_the_object_stays_until_the_job_has_succeeded(programs: Programs, finalize: Any, end: str, waits: bool) -> None:
+def test_the_object_stays_until_the_job_has_succeeded(
+    programs: Programs, finalize: Any, jobs: Any, end: str, waits: bool
+) -> None:
     app = App(programs.client)
-    programs.start(APP, naming([child(MAP)]), finalize=finalize, owns=[MAP, JOB])
+    programs.start(APP, naming([child(MAP)]), finalize=finalize, owns=[MAP, jobs])
     programs.settle()
     programs.client.resource(APP).delete("default/a")
     programs.settle(1)
