@@ -12,6 +12,8 @@ from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, JOB, MAP, POD, App, child, condition, definition, job, naming, pod_spec
 from tests.controller.children.program import Programs
 
+COMPLETE = {"status": {"conditions": [{"type": "Complete", "status": "True"}]}}
+
 
 def back_up(_: Json, context: Context) -> None:
     context.apply_children([job("backup:1")], prune=False)
@@ -114,3 +116,66 @@ def test_the_job_of_a_pod_is_awaited_beyond_the_grace_period(programs: Programs)
     pods.delete("default/a", grace_period=0)
     programs.settle(1)
     assert pods.get("default/a").finalizers
+
+
+def leave_a_job_behind(programs: Programs, app: App) -> str:
+    """Opt out, and opt in again when the Job of `finalize` completes. Return the uid of that Job."""
+    programs.settle()
+    app.edit(APP, {"spec": {"optOut": True}})
+    programs.settle(1)
+    app.edit(JOB, COMPLETE, subresource="status")
+    app.edit(APP, {"spec": None})
+    programs.settle(1)
+    return app.get(JOB).uid
+
+
+@pytest.mark.parametrize("reconcile", [lambda *_: None, back_up], ids=["no children", "the same Job"])
+@pytest.mark.parametrize("ends_by", ["deletion", "opt-out"])
+def test_the_job_of_an_earlier_cleanup_runs_again(programs: Programs, reconcile: Any, ends_by: str) -> None:
+    app, calls = App(programs.client), Mock()
+    calls.return_value = None
+    programs.start(
+        APP, lambda *args: calls(*args), finalize=back_up, owns=[JOB], manages=lambda obj: not obj.get("spec")
+    )
+    earlier = leave_a_job_behind(programs, app)
+    calls.side_effect = reconcile
+    app.edit(APP, {"metadata": {"labels": {"cause": "another-call"}}})
+    programs.settle(1)
+
+    if ends_by == "deletion":
+        programs.client.resource(APP).delete("default/a")
+    else:
+        app.edit(APP, {"spec": {"optOut": True}})
+    programs.settle(1)
+    assert app.get(JOB).uid != earlier
+    assert app.get().finalizers
+
+
+@pytest.mark.parametrize("is_recreated", [False, True], ids=["the same object", "a new object with the same name"])
+def test_a_kept_job_of_an_earlier_cleanup_holds_up_the_deletion_until_the_job_is_deleted(
+    programs: Programs, is_recreated: bool
+) -> None:
+    app, apps = App(programs.client), programs.client.resource(APP)
+    owns = [Owns(JOB, keep=True)]
+    programs.start(APP, naming([]), finalize=back_up, owns=owns, manages=lambda obj: not obj.get("spec"))
+    if is_recreated:
+        programs.settle()
+        apps.delete("default/a")
+        programs.settle(1)
+        app.edit(JOB, COMPLETE, subresource="status")
+        programs.settle(1)
+        app = App(programs.client)
+        programs.settle(1)
+    else:
+        leave_a_job_behind(programs, app)
+
+    apps.delete("default/a")
+    programs.settle(1)
+    assert "Job default/a is left from an earlier cleanup" in condition(app.get())["message"]
+
+    programs.client.resource(JOB).delete("default/a", propagation="Background")
+    programs.settle(1)
+    assert app.get()
+    app.edit(JOB, COMPLETE, subresource="status")
+    programs.settle(1)
+    assert not apps.list().items
