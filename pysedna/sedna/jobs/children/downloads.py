@@ -18,6 +18,7 @@ from informers import Object
 from informers.objects import exact_quantity
 from informers.support import redact_url
 from pysedna.sedna.jobs.children.downloader import CacheUser, failure_of, runs_downloader, with_settings
+from pysedna.sedna.jobs.children.fields import mapping_at
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, Problem
 
 # Sedna's init container, which a pod has if Sedna's Global Manager has created the pod.
@@ -37,13 +38,13 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], user: Cach
     # Copy the settings of the worker's container that has the highest memory limit. The memory limit of a sidecar
     # container may be too low for a download.
     main = max(
-        pod_spec["containers"], key=lambda container: _amount(_field(container, "resources", "limits"), "memory")
+        pod_spec["containers"], key=lambda container: _amount(mapping_at(container, "resources", "limits"), "memory")
     )
-    given = _field(main, "securityContext")
+    given = mapping_at(main, "securityContext")
     context = {name: given[name] for name in _INHERITED if name in given} | {"allowPrivilegeEscalation": False}
-    if dropped := _field(given, "capabilities").get("drop"):
+    if dropped := mapping_at(given, "capabilities").get("drop"):
         context["capabilities"] = {"drop": dropped}
-    effective = {**_field(pod_spec, "securityContext"), **context}
+    effective = {**mapping_at(pod_spec, "securityContext"), **context}
     if effective.get("runAsNonRoot") and effective.get("runAsUser") is None:
         # The pod requires a non-root user but names no user ID, so the kubelet checks the default user of each image.
         # The default user of the download image is root. Set a non-root user ID, so that the container can start.
@@ -58,7 +59,11 @@ def with_resources_of(main: Mapping[str, Any], container: Mapping[str, Any]) -> 
     resources = {
         part: amounts
         for part in _SMALL
-        if (amounts := {name: value for name, value in _field(main, "resources", part).items() if name in _SMALL[part]})
+        if (
+            amounts := {
+                name: value for name, value in mapping_at(main, "resources", part).items() if name in _SMALL[part]
+            }
+        )
     }
     return {**container, **({"resources": resources} if resources else {})}
 
@@ -71,7 +76,7 @@ def with_requests(container: Mapping[str, Any], requests: Requests) -> dict[str,
     """
     if requests is None:
         return dict(container)
-    given = _field(container, "resources", "limits")
+    given = mapping_at(container, "resources", "limits")
     limits = {name: min(given, _SMALL["limits"], key=lambda each: _amount(each, name))[name] for name in given}
     lowest = {name: min(requests, limits, key=lambda each: _amount(each, name))[name] for name in requests}
     return {**container, "resources": {"requests": lowest, **({"limits": limits} if limits else {})}}
@@ -92,7 +97,7 @@ def download_problem(pod: Object) -> Problem | None:
         is_ours = runs_downloader(status)
         if not is_ours and status.get("name") != _INITIALIZER:
             continue
-        ended = _field(status, "state", "terminated") or _field(status, "lastState", "terminated")
+        ended = mapping_at(status, "state", "terminated") or mapping_at(status, "lastState", "terminated")
         if (code := ended.get("exitCode")) and (args := arguments.get(status["name"])):
             killed = " (OOMKilled)" if ended.get("reason") == "OOMKilled" else ""
             unknown = Problem(DOWNLOAD_FAILED, f"it has exited with code {code}{killed}; see the container's log")
@@ -101,16 +106,6 @@ def download_problem(pod: Object) -> Problem | None:
             subject = f"pod {pod.name}: init container {status['name']}"
             return Problem(problem.reason, f"{subject} cannot download {urls}: {problem.message}")
     return None
-
-
-def _field(value: Any, *path: str) -> Mapping[str, Any]:
-    """Return the nested mapping at `path`, or an empty mapping if the field is missing or malformed.
-
-    A malformed field needs no error here, because the API server will reject the pod.
-    """
-    for name in path:
-        value = value.get(name) if isinstance(value, Mapping) else None
-    return value if isinstance(value, Mapping) else {}
 
 
 def _amount(amounts: Mapping[str, Any], name: str) -> float:

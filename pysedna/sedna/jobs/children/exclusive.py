@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from informers import LabelSelector, Object
+from pysedna.sedna.jobs.children.fields import mappings_in
 
 _SHARED_RESOURCES = ("cpu", "memory", "ephemeral-storage")
 # Volume types that two pods can use at once. Any other type may be a disk that only one pod or node can attach. Every
@@ -66,9 +67,3 @@ def _selects(term: Any, labels: Mapping[str, str]) -> bool:
         return LabelSelector.from_dict(term["labelSelector"]).matches(labels)
     except (AttributeError, KeyError, TypeError, ValueError):  # the selector is missing or malformed
         return False
-
-
-def mappings_in(fields: Mapping[str, Any], name: str) -> list[Mapping[str, Any]]:
-    """Return the mappings in a list field. Malformed values are skipped, because the API server rejects them."""
-    items = fields.get(name)
-    return [item for item in items if isinstance(item, Mapping)] if isinstance(items, list) else []
