@@ -1,27 +1,76 @@
 """Which ResourceQuotas the pods of a job exceed together."""
 
+import re
 from typing import Any
 
 import pytest
 
-from informers import Object
+from informers import ForbiddenError, Json, Object
 from pysedna.sedna.jobs.children.quotas import exceeded_quota
+from tests.support.cluster import Cluster
+from tests.support.waiting import eventually
 
 GPU = "example.com/gpu"
+PAGES = "hugepages-2Mi"
+# The resources of each pod's container, the limits of a quota, and the total by which three such pods exceed the quota.
+COUNTED = [
+    ({"requests": {"cpu": "1500m"}}, {"cpu": "4"}, "cpu=4.5"),
+    ({"requests": {"cpu": 1.5}}, {"requests.cpu": "4500m"}, None),
+    ({"limits": {"memory": "1k"}}, {"requests.memory": "2k"}, "requests.memory=3000"),
+    ({"limits": {"cpu": 2}, "requests": {"cpu": 1}}, {"cpu": "4"}, None),
+    ({"limits": {"cpu": 2}, "requests": {"cpu": 1}}, {"limits.cpu": "4"}, "limits.cpu=6"),
+    ({"limits": {GPU: 1}}, {f"requests.{GPU}": "2"}, f"requests.{GPU}=3"),
+    ({"limits": {GPU: 1}}, {f"limits.{GPU}": "2"}, None),
+    ({"limits": {"cpu": 1, PAGES: "2Mi"}}, {PAGES: "4Mi"}, f"{PAGES}=6291456"),
+    ({"requests": {"memory": None, "cpu": 2}}, {"cpu": "4"}, "cpu=6"),
+    ({}, {"count/pods": "2"}, "count/pods=3"),
+    ({}, {"pods": "3", "services": "0", "requests.storage": "0"}, None),
+]
+
+
+def quota(spec: Json) -> Json:
+    return {"metadata": {"name": "team"}, "spec": spec}
+
+
+def requested_by_three_pods(resources: Any, spec: Json) -> str | None:
+    pods = [{"spec": {"containers": [{"resources": resources}]}}] * 3
+    message = exceeded_quota(pods, [Object.from_dict(quota(spec))], [])
+    return message and message.split(", ")[1].removeprefix("requested: ")
+
+
+@pytest.mark.parametrize(("resources", "hard", "requested"), COUNTED)
+def test_three_pods_count_as_kubernetes_counts_them(resources: Json, hard: Json, requested: str | None) -> None:
+    assert requested_by_three_pods(resources, {"hard": hard}) == requested
+
+
+@pytest.mark.kube
+@pytest.mark.parametrize("cluster", ["real"], indirect=True)
+@pytest.mark.parametrize(("resources", "hard", "requested"), COUNTED)
+def test_a_real_api_server_rejects_the_same_pods(
+    cluster: Cluster, namespace: str, resources: Json, hard: Json, requested: str | None
+) -> None:
+    def rejection(kind: str, *, dry_run: bool = False, **fields: Any) -> str:
+        manifest = {"metadata": {"generateName": "test-", "namespace": namespace}, **fields}
+        try:
+            cluster.client.resource("v1", kind).create(manifest, dry_run=dry_run)
+        except ForbiddenError as error:
+            return error.message
+        return ""
+
+    # The server enforces a quota once the status is filled in. A rejected Secret shows that the server is that far.
+    quotas, hard = cluster.client.resource("v1", "ResourceQuota"), {**hard, "secrets": "0"}
+    key = quotas.create({"metadata": {"name": "team", "namespace": namespace}, "spec": {"hard": hard}}).key
+    quotas.patch(key, {"status": {"hard": hard, "used": dict.fromkeys(hard, "0")}}, subresource="status")
+    eventually(lambda: "exceeded quota" in rejection("Secret", dry_run=True), "the server enforces the quota")
+
+    spec = {"containers": [{"name": "main", "image": "main", "resources": resources}]}
+    exceeded = re.findall(r"requested: ([^=]+)=", "".join(rejection("Pod", spec=spec) for _ in range(3)))
+    assert exceeded == ([] if requested is None else [requested.partition("=")[0]])
 
 
 @pytest.mark.parametrize(
     ("resources", "spec", "requested"),
     [
-        ({"requests": {"cpu": "1500m"}}, {"hard": {"cpu": "4"}}, "cpu=4.5"),
-        ({"requests": {"cpu": 1.5}}, {"hard": {"requests.cpu": "4500m"}}, None),
-        ({"limits": {"memory": "1k"}}, {"hard": {"requests.memory": "2k"}}, "requests.memory=3000"),
-        ({"limits": {"cpu": 2}, "requests": {"cpu": 1}}, {"hard": {"cpu": "4"}}, None),
-        ({"limits": {"cpu": 2}, "requests": {"cpu": 1}}, {"hard": {"limits.cpu": "4"}}, "limits.cpu=6"),
-        ({"limits": {GPU: 1}}, {"hard": {f"requests.{GPU}": "2"}}, f"requests.{GPU}=3"),
-        ({"limits": {GPU: 1}}, {"hard": {f"limits.{GPU}": "2"}}, None),
-        ({}, {"hard": {"count/pods": "2"}}, "count/pods=3"),
-        ({}, {"hard": {"pods": "3", "services": "0", "requests.storage": "0"}}, None),
         ({}, {"hard": {"pods": "0"}, "scopes": ["Terminating"]}, None),
         ({}, {"hard": {"pods": "0"}, "scopeSelector": {"matchExpressions": [{"scopeName": "PriorityClass"}]}}, None),
         ({"requests": {"cpu": "many"}}, {"hard": {"cpu": "4"}}, None),
@@ -30,11 +79,8 @@ GPU = "example.com/gpu"
         ({}, {}, None),
     ],
 )
-def test_three_pods_count_as_kubernetes_counts_them(resources: Any, spec: Any, requested: str | None) -> None:
-    pods = [{"spec": {"containers": [{"resources": resources}]}}] * 3
-    quotas = [Object.from_dict({"metadata": {"name": "team"}, "spec": spec})]
-    message = exceeded_quota(pods, quotas, [])
-    assert (message and message.split(", ")[1].removeprefix("requested: ")) == requested
+def test_scopes_and_malformed_amounts_are_left_out(resources: Any, spec: Json, requested: str | None) -> None:
+    assert requested_by_three_pods(resources, spec) == requested
 
 
 @pytest.mark.parametrize(
@@ -48,5 +94,5 @@ def test_three_pods_count_as_kubernetes_counts_them(resources: Any, spec: Any, r
 def test_sidecars_and_the_defaults_of_a_limit_range_count(spec: Any, cpus: int) -> None:
     limits = [{"type": "Container", "default": {"cpu": "3"}, "defaultRequest": {"cpu": "2"}}]
     ranges = [Object.from_dict({"metadata": {"name": "team"}, "spec": {"limits": limits}})]
-    quotas = [Object.from_dict({"metadata": {"name": "team"}, "spec": {"hard": {"cpu": "0"}}})]
+    quotas = [Object.from_dict(quota({"hard": {"cpu": "0"}}))]
     assert f"requested: cpu={cpus}," in str(exceeded_quota([{"spec": spec}], quotas, ranges))

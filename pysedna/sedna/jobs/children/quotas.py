@@ -1,9 +1,11 @@
-"""Finds out whether pods can never run at the same time, because together they exceed a ResourceQuota.
+"""Finds the ResourceQuota that is too small for a set of pods to run at the same time.
 
-A dry run cannot tell: the API server judges each pod alone, and reports only the first quota that the pod exceeds.
+A dry run cannot find that quota, because the API server judges each pod alone. So this module adds up the resources
+of the pods, as Kubernetes does.
 
-In case of doubt, the pods count as fitting. So the sums leave out the init containers that end before the worker
-starts, and whatever a webhook adds. A quota with scopes is skipped, because that quota might not apply to the pods.
+The sums leave out what is not known before a pod is created, such as a container that a webhook adds. They also leave
+out malformed values, and the init containers that end before the worker starts. A quota with scopes is skipped, because
+such a quota might not apply to the pods.
 """
 
 from __future__ import annotations
@@ -15,6 +17,7 @@ from typing import Any
 
 from informers import Object
 from informers.objects import exact_quantity
+from pysedna.sedna.jobs.children.fields import mapping_at, mappings_in
 
 _LARGEST = Decimal(2**63 - 1)  # Kubernetes caps quantities at this value
 _STANDARD = ("cpu", "memory", "ephemeral-storage")  # of any other resource, a quota counts only the requests
@@ -33,9 +36,8 @@ def exceeded_quota(
     with_defaults = (each for each in ranges if each["type"] == "Container" and each.get("defaultRequest"))
     defaults: Mapping[str, Any] = next(with_defaults, {})
     totals = {"pods": Decimal(len(pods)), "count/pods": Decimal(len(pods))}
-    # A malformed pod needs no error here, because its dry run fails.
-    with suppress(AttributeError, LookupError, TypeError, ValueError):
-        for name, amount in (each for pod in pods for each in _usage(pod["spec"], defaults)):
+    for name, amount in (each for pod in pods for each in _usage(mapping_at(pod, "spec"), defaults)):
+        with suppress(ValueError):  # Kubernetes reads null as 0, and the dry run reports any other invalid amount
             totals[name] = totals.get(name, 0) + min(exact_quantity(amount), _LARGEST)
     for quota in quotas:
         spec = quota.get("spec") or {}
@@ -49,14 +51,13 @@ def exceeded_quota(
 
 def _usage(spec: Mapping[str, Any], defaults: Mapping[str, Any]) -> Iterator[tuple[str, str | int]]:
     """Yield the amounts of each container of a pod, under the names that a quota uses, such as "limits.memory"."""
-    sidecars = [each for each in spec.get("initContainers") or () if each.get("restartPolicy") == "Always"]
-    for container in (*spec["containers"], *sidecars):
-        resources = container.get("resources") or {}
-        limits, requests = resources.get("limits") or {}, resources.get("requests") or {}
+    sidecars = [each for each in mappings_in(spec, "initContainers") if each.get("restartPolicy") == "Always"]
+    for container in (*mappings_in(spec, "containers"), *sidecars):
+        limits, requests = (mapping_at(container, "resources", part) for part in ("limits", "requests"))
         # A missing request defaults to the container's own limit, and only then to the value of the LimitRange.
         for name, amount in {**defaults.get("defaultRequest", {}), **limits, **requests}.items():
             yield f"requests.{name}", amount
-            if name in _STANDARD:
+            if name in _STANDARD or name.startswith("hugepages-"):
                 yield name, amount
         for name, amount in {**defaults.get("default", {}), **limits}.items():
             if name in _STANDARD:
