@@ -84,15 +84,15 @@ def of_failed_write(write: FailedWrite) -> Problem | None:
         return Problem(NAME_TAKEN, str(error))
     if isinstance(error, ForbiddenError) and error.has_cause("NamespaceTerminating"):
         return None  # the job is about to be deleted with its namespace
-    is_rejected = is_rejection(error)
+    reason = reason_of(error)
     detail = error.message if isinstance(error, ApiError) else str(error)
     message = f"cannot {write.verb} {write.kind} {write.key.name}: {detail}"
-    return Problem(REJECTED if is_rejected else SERVER_ERROR, message) if is_rejected or write.persistent else None
+    return Problem(reason, message) if reason == REJECTED or write.persistent else None
 
 
-def is_rejection(error: Exception) -> bool:
-    """Return whether the API server objects to the written object. Any other error may pass by itself."""
-    return isinstance(error, ForbiddenError | InvalidError | BadRequestError)
+def reason_of(error: Exception) -> str:
+    """Return REJECTED if the API server objects to a request, or SERVER_ERROR for an error that may pass by itself."""
+    return REJECTED if isinstance(error, ForbiddenError | InvalidError | BadRequestError) else SERVER_ERROR
 
 
 def no_autoscaling(names: Iterable[str]) -> Problem | None:
