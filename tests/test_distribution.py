@@ -68,3 +68,20 @@ def test_the_page_on_pypi_has_only_absolute_links_to_existing_files(tmp_path: Pa
     assert ours
     assert [path for path in ours if not (ROOT / path).exists()] == []
     assert f"Source = {address}\n" in (tmp_path / "setup.cfg").read_text()
+
+
+@pytest.mark.parametrize(
+    ("tag", "heading", "error"),
+    [
+        ("v1.2.4", "1.2.3 (2030-01-01)", "TAG must be v and the version in setup.cfg, got 'v1.2.4'"),
+        ("1.2.3", "1.2.3 (2030-01-01)", "TAG must be v and the version in setup.cfg, got '1.2.3'"),
+        ("v1.2.3", "1.2.3 (unreleased)", "CHANGELOG.md needs the heading '## 1.2.3 (YYYY-MM-DD)'"),
+    ],
+)
+def test_a_release_needs_its_tag_to_match_the_version_and_the_changelog(
+    tmp_path: Path, tag: str, heading: str, error: str
+) -> None:
+    (tmp_path / "setup.cfg").write_text("version = 1.2.3\n")
+    (tmp_path / "CHANGELOG.md").write_text(f"## {heading}\n")
+    command = ["make", f"--file={ROOT / 'Makefile'}", "dist", f"TAG={tag}", "PYTHON=false"]
+    assert error in subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False).stderr
