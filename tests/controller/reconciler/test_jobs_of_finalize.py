@@ -6,17 +6,21 @@ from unittest.mock import Mock
 
 import pytest
 
-from informers import Json
-from pysedna.controller import Context, Owns
+from informers import Json, Object
+from pysedna.controller import Context, Owns, Result
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, JOB, MAP, POD, App, child, condition, definition, job, naming, pod_spec
 from tests.controller.children.program import Programs
 
-COMPLETE = {"status": {"conditions": [{"type": "Complete", "status": "True"}]}}
+COMPLETE, FAILED = ({"status": {"conditions": [{"type": end, "status": "True"}]}} for end in ("Complete", "Failed"))
 
 
 def back_up(_: Json, context: Context) -> None:
     context.apply_children([job("backup:1")], prune=False)
+
+
+def has_no_spec(obj: Object) -> bool:
+    return not obj.get("spec")
 
 
 def back_up_once(obj: Json, context: Context) -> None:
@@ -46,12 +50,13 @@ def test_the_object_stays_until_the_job_has_succeeded(
     assert bool(programs.client.resource(APP).list().items) == waits
 
 
-def test_finalize_gives_up_on_its_job_by_pruning_the_job(programs: Programs) -> None:
+@pytest.mark.parametrize("jobs", [JOB, Owns(JOB, keep=True)], ids=["pruned", "kept"])
+def test_finalize_gives_up_on_its_job_by_no_longer_desiring_the_job(programs: Programs, jobs: Any) -> None:
     def finalize(obj: Json, context: Context) -> None:
         context.apply_children([] if obj.get("spec") else [job("backup:1")])
 
     app = App(programs.client)
-    programs.start(APP, naming([]), finalize=finalize, owns=[JOB])
+    programs.start(APP, naming([]), finalize=finalize, owns=[jobs])
     programs.settle()
     programs.client.resource(APP).delete("default/a")
     programs.settle(1)
@@ -93,7 +98,7 @@ def test_the_job_of_an_opt_out_is_awaited_after_an_edit_and_a_later_deletion() -
     now = Mock(return_value=time.time())
     with Programs(FakeClient(kinds=[definition()], now=now)) as programs:
         app = App(programs.client)
-        programs.start(APP, naming([]), finalize=finalize, owns=[JOB], manages=lambda obj: not obj.get("spec"))
+        programs.start(APP, naming([]), finalize=finalize, owns=[JOB], manages=has_no_spec)
         programs.settle()
         for seconds in (100, 200):
             app.edit(APP, {"spec": {"seconds": seconds}})
@@ -118,25 +123,26 @@ def test_the_job_of_a_pod_is_awaited_beyond_the_grace_period(programs: Programs)
     assert pods.get("default/a").finalizers
 
 
-def leave_a_job_behind(programs: Programs, app: App) -> str:
-    """Opt out, and opt in again when the Job of `finalize` completes. Return the uid of that Job."""
+def leave_a_job_behind(programs: Programs, app: App, end: Json = COMPLETE) -> str:
+    """Opt out, and opt in again when the Job of `finalize` ends. Return the uid of that Job."""
     programs.settle()
     app.edit(APP, {"spec": {"optOut": True}})
     programs.settle(1)
-    app.edit(JOB, COMPLETE, subresource="status")
+    app.edit(JOB, end, subresource="status")
     app.edit(APP, {"spec": None})
     programs.settle(1)
     return app.get(JOB).uid
 
 
 @pytest.mark.parametrize("reconcile", [lambda *_: None, back_up], ids=["no children", "the same Job"])
+@pytest.mark.parametrize("finalize", [back_up, back_up_once])
 @pytest.mark.parametrize("ends_by", ["deletion", "opt-out"])
-def test_the_job_of_an_earlier_cleanup_runs_again(programs: Programs, reconcile: Any, ends_by: str) -> None:
+def test_the_job_of_an_earlier_cleanup_runs_again(
+    programs: Programs, reconcile: Any, finalize: Any, ends_by: str
+) -> None:
     app, calls = App(programs.client), Mock()
     calls.return_value = None
-    programs.start(
-        APP, lambda *args: calls(*args), finalize=back_up, owns=[JOB], manages=lambda obj: not obj.get("spec")
-    )
+    programs.start(APP, lambda *args: calls(*args), finalize=finalize, owns=[JOB], manages=has_no_spec)
     earlier = leave_a_job_behind(programs, app)
     calls.side_effect = reconcile
     app.edit(APP, {"metadata": {"labels": {"cause": "another-call"}}})
@@ -157,7 +163,7 @@ def test_a_kept_job_of_an_earlier_cleanup_holds_up_the_deletion_until_the_job_is
 ) -> None:
     app, apps = App(programs.client), programs.client.resource(APP)
     owns = [Owns(JOB, keep=True)]
-    programs.start(APP, naming([]), finalize=back_up, owns=owns, manages=lambda obj: not obj.get("spec"))
+    programs.start(APP, naming([]), finalize=back_up, owns=owns, manages=has_no_spec)
     if is_recreated:
         programs.settle()
         apps.delete("default/a")
@@ -179,3 +185,70 @@ def test_a_kept_job_of_an_earlier_cleanup_holds_up_the_deletion_until_the_job_is
     app.edit(JOB, COMPLETE, subresource="status")
     programs.settle(1)
     assert not apps.list().items
+
+
+def test_a_job_that_completed_in_an_earlier_cleanup_runs_again_although_the_job_is_gone(programs: Programs) -> None:
+    def finalize(obj: Json, context: Context) -> Result:
+        back_up(obj, context)
+        return Result(requeue_after=60)
+
+    app = App(programs.client)
+    programs.start(APP, lambda *_: None, finalize=finalize, owns=[JOB], manages=has_no_spec)
+    programs.settle()
+    app.edit(APP, {"spec": {"optOut": True}})
+    programs.settle(1)
+    app.edit(JOB, COMPLETE, subresource="status")
+    programs.settle(1)
+    programs.client.resource(JOB).delete("default/a", propagation="Background")
+    programs.settle(1)
+    assert not app.get(JOB)
+
+    app.edit(APP, {"spec": None})
+    programs.settle(1)
+    programs.client.resource(APP).delete("default/a")
+    programs.settle(1)
+    assert app.get(JOB)
+
+
+def test_a_failed_job_of_an_earlier_cleanup_does_not_hold_up_the_deletion(programs: Programs) -> None:
+    def finalize(obj: Json, context: Context) -> None:
+        if obj.get("spec"):
+            back_up(obj, context)
+
+    app = App(programs.client)
+    programs.start(APP, lambda *_: None, finalize=finalize, owns=[JOB], manages=has_no_spec)
+    leave_a_job_behind(programs, app, FAILED)
+    programs.client.resource(APP).delete("default/a")
+    programs.settle(1)
+    assert not programs.client.resource(APP).list().items
+
+
+@pytest.mark.parametrize("finalize", [back_up, back_up_once])
+def test_a_job_that_is_deleted_before_its_success_runs_again(programs: Programs, finalize: Any) -> None:
+    app = App(programs.client)
+    programs.start(APP, naming([]), finalize=finalize, owns=[JOB])
+    programs.settle()
+    programs.client.resource(APP).delete("default/a")
+    programs.settle(1)
+    first = app.get(JOB).uid
+    programs.client.resource(JOB).delete("default/a", propagation="Foreground")
+    programs.settle(1)
+    assert app.get()
+
+    app.edit(JOB, {"metadata": {"finalizers": None}})
+    programs.settle(1)
+    assert app.get(JOB).uid != first
+
+
+def test_an_add_on_warns_that_its_failed_job_holds_up_the_deletion(
+    programs: Programs, caplog: pytest.LogCaptureFixture
+) -> None:
+    app = App(programs.client)
+    programs.start(APP, naming([]), finalize=back_up, owns=[JOB], add_on=True)
+    programs.settle()
+    programs.client.resource(APP).delete("default/a")
+    programs.settle(1)
+    assert "ChildFailed" not in caplog.text
+    app.edit(JOB, FAILED, subresource="status")
+    programs.settle(1)
+    assert "ChildFailed: Job default/a has failed" in caplog.text

@@ -73,6 +73,10 @@ class KindRules:
 
     # One child
 
+    def is_from_earlier_cleanup(self, stored: Object) -> bool:
+        """Return whether the owner ends, and an earlier cleanup has created `stored`. `finalize` does not see it."""
+        return False
+
     @staticmethod
     def normalize(manifest: Json) -> None:
         """Change a manifest in place, before its digest is computed. Raise ValueError if the manifest is invalid."""
