@@ -23,8 +23,29 @@ COUNTED = [
     ({"limits": {GPU: 1}}, {f"limits.{GPU}": "2"}, None),
     ({"limits": {"cpu": 1, PAGES: "2Mi"}}, {PAGES: "4Mi"}, f"{PAGES}=6291456"),
     ({"requests": {"memory": None, "cpu": 2}}, {"cpu": "4"}, "cpu=6"),
+    ({"requests": {"cpu": "2 "}}, {"cpu": "4"}, "cpu=6"),
     ({}, {"count/pods": "2"}, "count/pods=3"),
     ({}, {"pods": "3", "services": "0", "requests.storage": "0"}, None),
+]
+# Two LimitRanges, each with the defaults for one resource.
+RANGES = [
+    {"limits": [{"type": "Container", "default": {"memory": "2"}, "defaultRequest": {"memory": "1"}}]},
+    {"limits": [{"type": "Container", "default": {"cpu": "3"}, "defaultRequest": {"cpu": "2"}}]},
+]
+
+
+def container(name: str, cpu: int | None = None, **fields: Any) -> Json:
+    return {"name": name, "image": "main", **({"resources": {"limits": {"cpu": cpu}}} if cpu else {}), **fields}
+
+
+MAIN, SIDECAR = container("main"), container("sidecar", restartPolicy="Always")
+# The spec of a pod, and the CPUs that the pod requests in a namespace with `RANGES`.
+PODS = [
+    ({"containers": [MAIN, container("second")]}, 4),
+    ({"containers": [container("main", 1)]}, 1),
+    ({"containers": [MAIN], "initContainers": [SIDECAR, container("init", 1)]}, 4),
+    ({"containers": [MAIN], "initContainers": [container("init", 5), SIDECAR]}, 5),
+    ({"containers": [MAIN], "initContainers": [SIDECAR, container("init", 5)]}, 7),
 ]
 
 
@@ -38,6 +59,24 @@ def requested_by_three_pods(resources: Any, spec: Json) -> str | None:
     return message and message.split(", ")[1].removeprefix("requested: ")
 
 
+def rejection(cluster: Cluster, namespace: str, kind: str, *, dry_run: bool = False, **fields: Any) -> str:
+    """Create an object. Return why the server forbids that, or ""."""
+    manifest = {"metadata": {"generateName": "test-", "namespace": namespace}, **fields}
+    try:
+        cluster.client.resource("v1", kind).create(manifest, dry_run=dry_run)
+    except ForbiddenError as error:
+        return error.message
+    return ""
+
+
+def enforce(cluster: Cluster, namespace: str, hard: Json) -> None:
+    """Create a quota with its status, and wait until the server enforces the quota, as a rejected Secret shows."""
+    quotas, hard = cluster.client.resource("v1", "ResourceQuota"), {**hard, "secrets": "0"}
+    key = quotas.create({"metadata": {"name": "team", "namespace": namespace}, "spec": {"hard": hard}}).key
+    quotas.patch(key, {"status": {"hard": hard, "used": dict.fromkeys(hard, "0")}}, subresource="status")
+    eventually(lambda: "exceeded quota" in rejection(cluster, namespace, "Secret", dry_run=True), "the quota applies")
+
+
 @pytest.mark.parametrize(("resources", "hard", "requested"), COUNTED)
 def test_three_pods_count_as_kubernetes_counts_them(resources: Json, hard: Json, requested: str | None) -> None:
     assert requested_by_three_pods(resources, {"hard": hard}) == requested
@@ -49,22 +88,11 @@ def test_three_pods_count_as_kubernetes_counts_them(resources: Json, hard: Json,
 def test_a_real_api_server_rejects_the_same_pods(
     cluster: Cluster, namespace: str, resources: Json, hard: Json, requested: str | None
 ) -> None:
-    def rejection(kind: str, *, dry_run: bool = False, **fields: Any) -> str:
-        manifest = {"metadata": {"generateName": "test-", "namespace": namespace}, **fields}
-        try:
-            cluster.client.resource("v1", kind).create(manifest, dry_run=dry_run)
-        except ForbiddenError as error:
-            return error.message
-        return ""
-
-    # The server enforces a quota once the status is filled in. A rejected Secret shows that the server is that far.
-    quotas, hard = cluster.client.resource("v1", "ResourceQuota"), {**hard, "secrets": "0"}
-    key = quotas.create({"metadata": {"name": "team", "namespace": namespace}, "spec": {"hard": hard}}).key
-    quotas.patch(key, {"status": {"hard": hard, "used": dict.fromkeys(hard, "0")}}, subresource="status")
-    eventually(lambda: "exceeded quota" in rejection("Secret", dry_run=True), "the server enforces the quota")
-
+    enforce(cluster, namespace, hard)
     spec = {"containers": [{"name": "main", "image": "main", "resources": resources}]}
-    exceeded = re.findall(r"requested: ([^=]+)=", "".join(rejection("Pod", spec=spec) for _ in range(3)))
+    exceeded = re.findall(
+        r"requested: ([^=]+)=", "".join(rejection(cluster, namespace, "Pod", spec=spec) for _ in range(3))
+    )
     assert exceeded == ([] if requested is None else [requested.partition("=")[0]])
 
 
@@ -75,6 +103,7 @@ def test_a_real_api_server_rejects_the_same_pods(
         ({}, {"hard": {"pods": "0"}, "scopeSelector": {"matchExpressions": [{"scopeName": "PriorityClass"}]}}, None),
         ({"requests": {"cpu": "many"}}, {"hard": {"cpu": "4"}}, None),
         ({"requests": {"cpu": "1e999999999"}}, {"hard": {"cpu": "4"}}, "cpu=2.76701161106e+19"),
+        ({"requests": {"cpu": "-1e1000000"}}, {"hard": {"cpu": "4"}}, None),
         ({"requests": ["cpu"]}, {"hard": {"cpu": "4"}}, None),
         ({}, {}, None),
     ],
@@ -86,13 +115,26 @@ def test_scopes_and_malformed_amounts_are_left_out(resources: Any, spec: Json, r
 @pytest.mark.parametrize(
     ("spec", "cpus"),
     [
-        ({"containers": [{}, {}]}, 4),
-        ({"containers": [{"resources": {"limits": {"cpu": 1}}}]}, 1),
-        ({"containers": [{}], "initContainers": [{"restartPolicy": "Always"}, {}]}, 4),
+        *PODS,
+        # Resources for the whole pod need a feature gate before Kubernetes 1.34.
+        ({"containers": [MAIN], "resources": {"requests": {"cpu": 5}, "limits": {"cpu": 6}}}, 5),
+        ({"containers": [MAIN], "resources": {"limits": {"cpu": 6}}}, 2),
     ],
 )
-def test_sidecars_and_the_defaults_of_a_limit_range_count(spec: Any, cpus: int) -> None:
-    limits = [{"type": "Container", "default": {"cpu": "3"}, "defaultRequest": {"cpu": "2"}}]
-    ranges = [Object.from_dict({"metadata": {"name": "team"}, "spec": {"limits": limits}})]
+def test_init_containers_and_the_defaults_of_limit_ranges_count(spec: Json, cpus: int) -> None:
+    ranges = [Object.from_dict({"metadata": {"name": "team"}, "spec": each}) for each in RANGES]
     quotas = [Object.from_dict(quota({"hard": {"cpu": "0"}}))]
     assert f"requested: cpu={cpus}," in str(exceeded_quota([{"spec": spec}], quotas, ranges))
+
+
+@pytest.mark.kube
+@pytest.mark.parametrize("cluster", ["real"], indirect=True)
+@pytest.mark.parametrize(("spec", "cpus"), PODS)
+def test_a_real_api_server_counts_the_same_cpus(cluster: Cluster, namespace: str, spec: Json, cpus: int) -> None:
+    for each in RANGES:
+        assert not rejection(cluster, namespace, "LimitRange", spec=each)
+    enforce(cluster, namespace, {"cpu": "0"})
+    eventually(
+        lambda: f"requested: cpu={cpus}," in rejection(cluster, namespace, "Pod", spec=spec, dry_run=True),
+        "the server applies the LimitRanges",
+    )

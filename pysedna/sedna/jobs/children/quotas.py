@@ -3,14 +3,13 @@
 A dry run cannot find that quota, because the API server judges each pod alone. So this module adds up the resources
 of the pods, as Kubernetes does.
 
-The sums leave out what is not known before a pod is created, such as a container that a webhook adds. They also leave
-out malformed values, and the init containers that end before the worker starts. A quota with scopes is skipped, because
-such a quota might not apply to the pods.
+The sums include the defaults of LimitRanges, but not the overhead of a RuntimeClass or the changes of a webhook. A
+quota with scopes is skipped, because such a quota might not apply to the pods.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from typing import Any
@@ -18,6 +17,9 @@ from typing import Any
 from informers import Object
 from informers.objects import exact_quantity
 from pysedna.sedna.jobs.children.fields import mapping_at, mappings_in
+
+_Amounts = Mapping[str, Decimal]
+"""Amounts by the names that a quota uses for them, such as "limits.memory"."""
 
 _LARGEST = Decimal(2**63 - 1)  # Kubernetes caps quantities at this value
 _STANDARD = ("cpu", "memory", "ephemeral-storage")  # of any other resource, a quota counts only the requests
@@ -32,33 +34,60 @@ def exceeded_quota(
     :param quotas: the ResourceQuotas of the pods' namespace.
     :param limit_ranges: the LimitRanges of that namespace, which have the default resources of a container.
     """
-    ranges = [each for limit_range in limit_ranges for each in limit_range["spec"].get("limits") or ()]
-    with_defaults = (each for each in ranges if each["type"] == "Container" and each.get("defaultRequest"))
-    defaults: Mapping[str, Any] = next(with_defaults, {})
-    totals = {"pods": Decimal(len(pods)), "count/pods": Decimal(len(pods))}
-    for name, amount in (each for pod in pods for each in _usage(mapping_at(pod, "spec"), defaults)):
-        with suppress(ValueError):  # Kubernetes reads null as 0, and the dry run reports any other invalid amount
-            totals[name] = totals.get(name, 0) + min(exact_quantity(amount), _LARGEST)
+    defaults: dict[str, Decimal] = {}
+    for limit_range in limit_ranges:
+        for each in mappings_in(limit_range["spec"], "limits"):
+            if each["type"] == "Container":
+                defaults |= _amounts(mapping_at(each, "defaultRequest"), mapping_at(each, "default"))
+    count = dict.fromkeys(("pods", "count/pods"), Decimal(len(pods)))
+    totals = _sum(count, *(_of_pod(mapping_at(pod, "spec"), defaults) for pod in pods))
     for quota in quotas:
         spec = quota.get("spec") or {}
         if spec.get("scopes") or spec.get("scopeSelector"):
             continue
         for name, hard in (spec.get("hard") or {}).items():
-            if (total := totals.get(name, 0)) > exact_quantity(hard):
+            is_short_for_request = name in _STANDARD or name.startswith("hugepages-")
+            total = totals.get(f"requests.{name}" if is_short_for_request else name, 0)
+            if total > exact_quantity(hard):
                 return f"exceeded quota: {quota.name}, requested: {name}={float(total):.12g}, limited: {name}={hard}"
     return None
 
 
-def _usage(spec: Mapping[str, Any], defaults: Mapping[str, Any]) -> Iterator[tuple[str, str | int]]:
-    """Yield the amounts of each container of a pod, under the names that a quota uses, such as "limits.memory"."""
-    sidecars = [each for each in mappings_in(spec, "initContainers") if each.get("restartPolicy") == "Always"]
-    for container in (*mappings_in(spec, "containers"), *sidecars):
-        limits, requests = (mapping_at(container, "resources", part) for part in ("limits", "requests"))
-        # A missing request defaults to the container's own limit, and only then to the value of the LimitRange.
-        for name, amount in {**defaults.get("defaultRequest", {}), **limits, **requests}.items():
-            yield f"requests.{name}", amount
-            if name in _STANDARD or name.startswith("hugepages-"):
-                yield name, amount
-        for name, amount in {**defaults.get("default", {}), **limits}.items():
-            if name in _STANDARD:
-                yield f"limits.{name}", amount
+def _of_pod(spec: Mapping[str, Any], defaults: _Amounts) -> _Amounts:
+    """Return the most that the containers of a pod use at one time, unless the pod sets amounts for itself."""
+
+    def of_container(container: Mapping[str, Any]) -> _Amounts:
+        requests, limits = (mapping_at(container, "resources", part) for part in ("requests", "limits"))
+        # A missing request defaults to the container's own limit, and only then to the value of a LimitRange.
+        return {**defaults, **_amounts({**limits, **requests}, limits)}
+
+    sidecars: _Amounts = {}
+    phases = []
+    for container in mappings_in(spec, "initContainers"):
+        phases.append(_sum(sidecars, of_container(container)))
+        if container.get("restartPolicy") == "Always":  # a sidecar keeps running beside all later containers
+            sidecars = phases[-1]
+    phases.append(_sum(sidecars, *map(of_container, mappings_in(spec, "containers"))))
+    most = {name: max(each[name] for each in phases if name in each) for phase in phases for name in phase}
+    requests, limits = (mapping_at(spec, "resources", part) for part in ("requests", "limits"))
+    # If the pod sets only a limit, its request defaults to the requests of its containers, or else to that limit.
+    return {**_amounts(limits, {}), **most, **_amounts(requests, limits)}
+
+
+def _amounts(requests: Mapping[str, Any], limits: Mapping[str, Any]) -> _Amounts:
+    """Parse requests and limits. A malformed amount counts as 0, because the dry run of its pod fails anyway."""
+    named = {f"requests.{name}": amount for name, amount in requests.items()}
+    named |= {f"limits.{name}": amount for name, amount in limits.items() if name in _STANDARD}
+    amounts = dict.fromkeys(named, Decimal(0))
+    for name, amount in named.items():
+        with suppress(ValueError):
+            amounts[name] = min(max(exact_quantity(str(amount).strip()), Decimal(0)), _LARGEST)
+    return amounts
+
+
+def _sum(*parts: _Amounts) -> _Amounts:
+    total: dict[str, Decimal] = {}
+    for part in parts:
+        for name, amount in part.items():
+            total[name] = total.get(name, 0) + amount
+    return total
