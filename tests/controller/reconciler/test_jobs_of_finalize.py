@@ -252,3 +252,17 @@ def test_an_add_on_warns_that_its_failed_job_holds_up_the_deletion(
     app.edit(JOB, FAILED, subresource="status")
     programs.settle(1)
     assert "ChildFailed: Job default/a has failed" in caplog.text
+
+
+def test_the_deletion_waits_while_the_job_of_an_earlier_cleanup_is_terminating(programs: Programs) -> None:
+    app = App(programs.client)
+    programs.start(APP, lambda *_: None, finalize=back_up, owns=[JOB], manages=has_no_spec)
+    earlier = leave_a_job_behind(programs, app)
+    app.edit(JOB, {"metadata": {"finalizers": ["example.com/archive"]}})
+    programs.client.resource(APP).delete("default/a")
+    programs.settle(1)
+    assert "Job default/a" in condition(app.get())["message"]
+
+    app.edit(JOB, {"metadata": {"finalizers": None}})
+    programs.settle(1)
+    assert app.get(JOB).uid != earlier
