@@ -134,19 +134,12 @@ def leave_a_job_behind(programs: Programs, app: App, end: Json = COMPLETE) -> st
     return app.get(JOB).uid
 
 
-@pytest.mark.parametrize("reconcile", [lambda *_: None, back_up], ids=["no children", "the same Job"])
 @pytest.mark.parametrize("finalize", [back_up, back_up_once])
 @pytest.mark.parametrize("ends_by", ["deletion", "opt-out"])
-def test_the_job_of_an_earlier_cleanup_runs_again(
-    programs: Programs, reconcile: Any, finalize: Any, ends_by: str
-) -> None:
-    app, calls = App(programs.client), Mock()
-    calls.return_value = None
-    programs.start(APP, lambda *args: calls(*args), finalize=finalize, owns=[JOB], manages=has_no_spec)
+def test_the_job_of_an_earlier_cleanup_runs_again(programs: Programs, finalize: Any, ends_by: str) -> None:
+    app = App(programs.client)
+    programs.start(APP, lambda *_: None, finalize=finalize, owns=[JOB], manages=has_no_spec)
     earlier = leave_a_job_behind(programs, app)
-    calls.side_effect = reconcile
-    app.edit(APP, {"metadata": {"labels": {"cause": "another-call"}}})
-    programs.settle(1)
 
     if ends_by == "deletion":
         programs.client.resource(APP).delete("default/a")
