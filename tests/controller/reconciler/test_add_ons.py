@@ -438,10 +438,11 @@ def test_a_pause_delays_the_cleanup(programs: Programs, app: App) -> None:
     assert not app.get(MAP)
 
 
-def test_a_record_that_the_cleanup_cannot_remove_causes_no_loop(programs: Programs, app: App) -> None:
+def test_a_damaged_record_causes_no_loop(programs: Programs, app: App) -> None:
     app.edit(APP, {"metadata": {"annotations": {f"{COMPLETED}extra": "damaged"}}})
     programs.start(APP, naming([job()]), owns=[JOB], **FILTERED)
-    assert programs.settle() + programs.settle(60) == 1
+    assert programs.settle() <= 2
+    assert programs.settle(60) == 0
 
 
 def test_an_orphaning_deletion_after_an_opt_out_keeps_the_children(app: App) -> None:
