@@ -6,9 +6,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from informers import Json, Object
+from informers import ForbiddenError, Json, Object
+from informers.rest.request import Request
 from pysedna.controller import Context, Owns, Result
 from pysedna.testing import FakeClient
+from pysedna.testing.fake.client import backend_of
 from tests.controller.children.apps import APP, JOB, MAP, POD, App, child, condition, definition, job, naming, pod_spec
 from tests.controller.children.program import Programs
 
@@ -259,3 +261,88 @@ def test_the_deletion_waits_while_the_job_of_an_earlier_cleanup_is_terminating(p
     app.edit(JOB, {"metadata": {"finalizers": None}})
     programs.settle(1)
     assert app.get(JOB).uid != earlier
+
+
+def test_an_opt_in_starts_a_new_cleanup_even_if_the_old_job_cannot_be_updated(programs: Programs) -> None:
+    app = App(programs.client)
+    programs.start(APP, lambda *_: None, finalize=back_up, owns=[JOB], manages=has_no_spec)
+    programs.settle()
+    app.edit(APP, {"spec": {"optOut": True}})
+    programs.settle(1)
+    earlier = app.edit(JOB, COMPLETE, subresource="status").uid
+    programs.client.fail_next("patch", "Job", ForbiddenError("a webhook is down"), times=100)
+    app.edit(APP, {"spec": None})
+    programs.settle(1)
+    programs.client.resource(APP).delete("default/a")
+    programs.settle(1)
+    assert app.get()
+    assert earlier not in [each.uid for each in programs.client.resource(JOB).list().items]
+
+
+def test_the_job_does_not_run_again_if_the_last_step_of_an_opt_out_fails(
+    programs: Programs, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    server = backend_of(programs.client)
+    serve = server.call
+
+    def keep_finalizer(request: Request, *more: Any) -> bytes:
+        if b'"finalizers":[]' in (request.body or b""):
+            raise ForbiddenError("a webhook is down")
+        return serve(request, *more)
+
+    app = App(programs.client)
+    programs.start(APP, naming([]), finalize=back_up, owns=[JOB], manages=has_no_spec)
+    programs.settle()
+    app.edit(APP, {"spec": {"optOut": True}})
+    programs.settle(1)
+    with monkeypatch.context() as patch:
+        patch.setattr(server, "call", keep_finalizer)
+        app.edit(JOB, COMPLETE, subresource="status")
+        programs.settle(1)
+        assert app.get().finalizers
+    programs.settle(60)
+    assert (app.get(JOB), app.get().finalizers, app.get().annotations) == (None, (), {})
+
+
+@pytest.mark.parametrize("function", ["reconcile", "finalize"])
+def test_a_job_belongs_to_the_function_that_creates_it_even_if_the_object_opts_in_or_out_meanwhile(
+    programs: Programs, function: str
+) -> None:
+    def slow(obj: Json, context: Context) -> None:
+        if not app.get(JOB):
+            app.edit(APP, {"spec": None if obj.get("spec") else {"optOut": True}})
+            obj["status"] = {"phase": "Starting"}
+            context.save_status()  # the response shows the edit
+            back_up(obj, context)
+
+    app, functions = App(programs.client), {"reconcile": lambda *_: None, "finalize": lambda *_: None, function: slow}
+    owns = [Owns(JOB, prune=False)]
+    programs.start(APP, functions["reconcile"], finalize=functions["finalize"], owns=owns, manages=has_no_spec)
+    programs.settle()
+    app.edit(APP, {"spec": {"optOut": True}})
+    programs.settle(1)
+    assert ("pysedna.io/created-by-finalize" in app.get(JOB).annotations) == (function == "finalize")
+
+
+def test_a_job_of_an_earlier_cleanup_that_reconcile_desires_does_not_run_again(programs: Programs) -> None:
+    reconcile, app = Mock(return_value=None), App(programs.client)
+    programs.start(APP, lambda *args: reconcile(*args), finalize=back_up, owns=[JOB], manages=has_no_spec)
+    leave_a_job_behind(programs, app)
+    reconcile.side_effect = back_up
+    app.edit(APP, {"metadata": {"labels": {"cause": "another-call"}}})
+    programs.settle(1)
+    programs.client.resource(APP).delete("default/a")
+    programs.settle(1)
+    assert not programs.client.resource(APP).list().items
+
+
+def test_the_job_of_a_deletion_does_not_depend_on_the_annotations_of_the_object(programs: Programs) -> None:
+    app = App(programs.client)
+    programs.start(APP, naming([]), finalize=back_up, owns=[JOB])
+    programs.settle()
+    programs.client.resource(APP).delete("default/a")
+    programs.settle(1)
+    app.edit(APP, {"metadata": {"annotations": None}})  # as a controller does that overwrites all annotations
+    app.edit(JOB, COMPLETE, subresource="status")
+    programs.settle(1)
+    assert not programs.client.resource(APP).list().items

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from typing import ClassVar, NamedTuple
 
-from informers import GroupVersionKind, Json, Object
+from informers import Json, Object
 from pysedna.controller.children import plan
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Desired
@@ -62,14 +62,6 @@ class KindRules:
     def other_requests(owns: Owns) -> list[OtherRequests]:
         """Return the extra permissions that children with the options `owns` require in their namespaces."""
         return []
-
-    # All children of the kind
-
-    def forget_earlier_cleanup(self, kind: GroupVersionKind) -> None:
-        """Update the children that `finalize` has left behind, for an owner that is managed again.
-
-        If the reconciler has a `finalize` function, this method is called before each call of `reconcile`.
-        """
 
     # One child
 
