@@ -138,3 +138,11 @@ def test_a_real_api_server_counts_the_same_cpus(cluster: Cluster, namespace: str
         lambda: f"requested: cpu={cpus}," in rejection(cluster, namespace, "Pod", spec=spec, dry_run=True),
         "the server applies the LimitRanges",
     )
+
+
+@pytest.mark.parametrize("cpus", [("1", "3"), ("3", "1")])
+def test_of_two_defaults_for_the_same_resource_the_smaller_counts(cpus: tuple[str, str]) -> None:
+    specs = [{"limits": [{"type": "Container", "defaultRequest": {"cpu": each}}]} for each in cpus]
+    ranges = [Object.from_dict({"metadata": {"name": "team"}, "spec": each}) for each in specs]
+    quotas = [Object.from_dict(quota({"hard": {"cpu": "0"}}))]
+    assert "requested: cpu=1," in str(exceeded_quota([{"spec": {"containers": [MAIN]}}], quotas, ranges))

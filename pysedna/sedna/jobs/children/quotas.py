@@ -9,7 +9,8 @@ quota with scopes is skipped, because such a quota might not apply to the pods.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from typing import Any
@@ -34,13 +35,9 @@ def exceeded_quota(
     :param quotas: the ResourceQuotas of the pods' namespace.
     :param limit_ranges: the LimitRanges of that namespace, which have the default resources of a container.
     """
-    defaults: dict[str, Decimal] = {}
-    for limit_range in limit_ranges:
-        for each in mappings_in(limit_range["spec"], "limits"):
-            if each["type"] == "Container":
-                defaults |= _amounts(mapping_at(each, "defaultRequest"), mapping_at(each, "default"))
+    defaults = _defaults(limit_ranges)
     count = dict.fromkeys(("pods", "count/pods"), Decimal(len(pods)))
-    totals = _sum(count, *(_of_pod(mapping_at(pod, "spec"), defaults) for pod in pods))
+    totals = _combine(sum, [count, *(_of_pod(mapping_at(pod, "spec"), defaults) for pod in pods)])
     for quota in quotas:
         spec = quota.get("spec") or {}
         if spec.get("scopes") or spec.get("scopeSelector"):
@@ -51,6 +48,17 @@ def exceeded_quota(
             if total > exact_quantity(hard):
                 return f"exceeded quota: {quota.name}, requested: {name}={float(total):.12g}, limited: {name}={hard}"
     return None
+
+
+def _defaults(limit_ranges: Iterable[Object]) -> _Amounts:
+    """Return the default amounts of a container.
+
+    If two LimitRanges disagree, the API server may choose either value. We take the smaller, so that no pod that might
+    fit counts as too large.
+    """
+    ranges = [each for limit_range in limit_ranges for each in mappings_in(limit_range["spec"], "limits")]
+    of_containers = [each for each in ranges if each["type"] == "Container"]
+    return _combine(min, [_amounts(each.get("defaultRequest", {}), each.get("default", {})) for each in of_containers])
 
 
 def _of_pod(spec: Mapping[str, Any], defaults: _Amounts) -> _Amounts:
@@ -64,14 +72,13 @@ def _of_pod(spec: Mapping[str, Any], defaults: _Amounts) -> _Amounts:
     sidecars: _Amounts = {}
     phases = []
     for container in mappings_in(spec, "initContainers"):
-        phases.append(_sum(sidecars, of_container(container)))
+        phases.append(_combine(sum, [sidecars, of_container(container)]))
         if container.get("restartPolicy") == "Always":  # a sidecar keeps running beside all later containers
             sidecars = phases[-1]
-    phases.append(_sum(sidecars, *map(of_container, mappings_in(spec, "containers"))))
-    most = {name: max(each[name] for each in phases if name in each) for phase in phases for name in phase}
+    phases.append(_combine(sum, [sidecars, *map(of_container, mappings_in(spec, "containers"))]))
     requests, limits = (mapping_at(spec, "resources", part) for part in ("requests", "limits"))
     # If the pod sets only a limit, its request defaults to the requests of its containers, or else to that limit.
-    return {**_amounts(limits, {}), **most, **_amounts(requests, limits)}
+    return {**_amounts(limits, {}), **_combine(max, phases), **_amounts(requests, limits)}
 
 
 def _amounts(requests: Mapping[str, Any], limits: Mapping[str, Any]) -> _Amounts:
@@ -85,9 +92,10 @@ def _amounts(requests: Mapping[str, Any], limits: Mapping[str, Any]) -> _Amounts
     return amounts
 
 
-def _sum(*parts: _Amounts) -> _Amounts:
-    total: dict[str, Decimal] = {}
+def _combine(function: Callable[[list[Decimal]], Any], parts: Iterable[_Amounts]) -> _Amounts:
+    """Return the result of `function`, such as `sum`, for the amounts that `parts` have under each name."""
+    by_name = defaultdict[str, list[Decimal]](list)
     for part in parts:
         for name, amount in part.items():
-            total[name] = total.get(name, 0) + amount
-    return total
+            by_name[name].append(amount)
+    return {name: function(amounts) for name, amounts in by_name.items()}
