@@ -66,7 +66,7 @@ class KindRules:
     # One child
 
     def is_from_earlier_cleanup(self, stored: Object) -> bool:
-        """Return whether the owner ends, and an earlier cleanup has created `stored`. `finalize` does not see it."""
+        """Return whether `stored` has to be hidden from `finalize`, because an earlier cleanup has created it."""
         return False
 
     @staticmethod
