@@ -177,6 +177,9 @@ def rejections(setting: Setting, timing: Timing, balancer: LoadBalancer, rows: l
 def idle_timeout(setting: Setting, timing: Timing, balancer: LoadBalancer, rows: list[str]) -> Results:
     """Leave operators idle behind a load balancer with a short idle timeout."""
     haproxy, servers = setting.programs.haproxy, balancer.servers
+    # A server fills its watch cache for a custom kind only after the first request for that kind. A watch from an
+    # earlier version would expire on such a server, which would force any client to list again.
+    wait_until(lambda: all(map(_can_watch_pages, servers)), "all servers had filled their watch caches")
     with (
         load_balancer(haproxy, setting.cluster, servers, idle_timeout=timing.idle_timeout) as impatient,
         running(setting, impatient, rows, pages=1) as cut,
@@ -297,6 +300,11 @@ def _change_other_objects(setting: Setting, servers: list[ApiServer], *, extra: 
     end = time.monotonic() + extra
     while time.monotonic() < end:
         change()
+
+
+def _can_watch_pages(server: ApiServer) -> bool:
+    with server.request("GET", f"/apis/{PAGE[0]}/pages?watch=true&resourceVersion=0") as connection:
+        return connection.getresponse().status == 200
 
 
 def _is_expired(server: ApiServer, watch: str) -> bool:
