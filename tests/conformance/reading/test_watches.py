@@ -346,6 +346,7 @@ def test_a_recreated_definition_can_be_watched_again(
     eventually(lambda: api.get(widgets).status == 404)
     made = definition.to_dict()
     cluster.install_crds([{**made, "metadata": {"name": made["metadata"]["name"]}}])
+    eventually(lambda: api.get(widgets).status == 200)  # a real server answers 429 until its new watch cache is filled
     assert api.get(widgets).names == []
     stream = api.watch(widgets, resourceVersion=start(api, widgets))
     assert api.post(widgets, widget("new")).status == 201
