@@ -20,7 +20,7 @@ from informers.objects import exact_quantity
 from pysedna.sedna.jobs.children.fields import mapping_at, mappings_in
 
 _Amounts = Mapping[str, Decimal]
-"""Amounts by the names that a quota uses for them, such as "limits.memory"."""
+"""Maps a resource name of a ResourceQuota, such as "limits.memory", to a quantity."""
 
 _LARGEST = Decimal(2**63 - 1)  # Kubernetes caps quantities at this value
 _STANDARD = ("cpu", "memory", "ephemeral-storage")  # of any other resource, a quota counts only the requests
@@ -62,7 +62,11 @@ def _defaults(limit_ranges: Iterable[Object]) -> _Amounts:
 
 
 def _of_pod(spec: Mapping[str, Any], defaults: _Amounts) -> _Amounts:
-    """Return the most that the containers of a pod use at one time, unless the pod sets amounts for itself."""
+    """Return the requests and limits that a quota charges for one pod.
+
+    Init containers run before the other containers, so the pod is charged for its most expensive phase. If the pod has
+    its own field `resources`, that field takes precedence.
+    """
 
     def of_container(container: Mapping[str, Any]) -> _Amounts:
         requests, limits = (mapping_at(container, "resources", part) for part in ("requests", "limits"))
@@ -93,7 +97,7 @@ def _amounts(requests: Mapping[str, Any], limits: Mapping[str, Any]) -> _Amounts
 
 
 def _combine(function: Callable[[list[Decimal]], Any], parts: Iterable[_Amounts]) -> _Amounts:
-    """Return the result of `function`, such as `sum`, for the amounts that `parts` have under each name."""
+    """Merge `parts`. The quantities of each resource are combined with `function`, such as `sum` or `max`."""
     by_name = defaultdict[str, list[Decimal]](list)
     for part in parts:
         for name, amount in part.items():
