@@ -346,3 +346,27 @@ def test_the_job_of_a_deletion_does_not_depend_on_the_annotations_of_the_object(
     app.edit(JOB, COMPLETE, subresource="status")
     programs.settle(1)
     assert not programs.client.resource(APP).list().items
+
+
+def test_a_restored_object_does_not_take_the_job_of_its_original_for_its_own(programs: Programs) -> None:
+    app, apps = App(programs.client), programs.client.resource(APP)
+    programs.start(APP, naming([]), finalize=back_up, owns=[Owns(JOB, keep=True)], manages=has_no_spec)
+    programs.settle()
+    app.edit(APP, {"spec": {"optOut": True}})
+    programs.settle(1)
+    saved = app.get().to_dict()
+    app.edit(JOB, COMPLETE, subresource="status")
+    programs.settle(1)
+    apps.delete("default/a")
+    programs.settle(1)
+
+    metadata = {name: saved["metadata"][name] for name in ("name", "namespace", "annotations", "finalizers")}
+    apps.create({"metadata": metadata, "spec": saved["spec"]})
+    programs.settle(1)
+    assert "left from an earlier cleanup" in condition(app.get())["message"]
+
+    programs.client.resource(JOB).delete("default/a", propagation="Background")
+    programs.settle(1)
+    app.edit(JOB, COMPLETE, subresource="status")
+    programs.settle(1)
+    assert not app.get().finalizers
