@@ -15,8 +15,8 @@ class Shared:
     """The settings of a reconciler, and the state that does not belong to one object.
 
     :param verdicts: each reconciler's reason and message for the Ready condition, shared within the manager
-    :param warned: the fields outside the status that the user's function has changed. Such changes are ignored, and we
-        warn only once for each field
+    :param warned: what we warn about only once, and have warned about: the fields outside the status that the user's
+        function has changed, and a finalizer that we may not remove
     :param finds_causes: whether to inspect the pods of an unready workload and add the cause to the Ready message
     """
 

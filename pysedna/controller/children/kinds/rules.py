@@ -81,8 +81,8 @@ class KindRules:
         """
         return None
 
-    def before_stage(self, stored: Sequence[tuple[Desired, Object]]) -> None:
-        """Inspect the existing children of this kind in a stage, before any child of the stage is written."""
+    def before_stage(self, stage: Sequence[tuple[Desired, Object | None]]) -> None:
+        """Inspect the desired and the stored children of this kind in a stage, before any of them is written."""
 
     def before_update(self, child: Desired, stored: Object) -> Desired:
         """Return the desired state to write in place of `child`. Called for an existing child that needs a write."""

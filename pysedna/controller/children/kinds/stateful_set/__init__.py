@@ -57,6 +57,7 @@ from pysedna.controller.children.stateful_sets import (
     templates,
 )
 from pysedna.controller.children.tracking import DIGEST, HELD_FOR, REPLACING, ChildId
+from pysedna.controller.children.unreadable import UnreadableRecord
 from pysedna.controller.errors import ControllerError, TemporaryError
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.watches import Owns
@@ -210,7 +211,10 @@ class StatefulSetRules(KindRules):
         return replacing.inheriting(creation, body) if saved or body is not creation.body else creation
 
     def _saved(self, key: ObjectKey) -> replacing.Saved | None:
-        if key not in self._recorded() or not self._owner.engine.kinds[STATEFUL_SET].owns.replace:
+        if not self._owner.engine.kinds[STATEFUL_SET].owns.replace:
+            return None
+        if key not in self._recorded():
+            replacing.check_readable(self._owner.obj, self._owner.engine.name)
             return None
         revision = get_live(self._client.resource(REVISION), replacing.revision_key(key))
         return replacing.saved_in(revision, self._owner.latest)
@@ -477,7 +481,11 @@ class StatefulSetRules(KindRules):
         stored = get_live(self._client.resource(STATEFUL_SET), key)
         if stored is not None and stored.deletion_timestamp is None:
             return  # the StatefulSet was not pruned, so its pods stay too
-        saved = self._saved(key)
+        try:
+            saved = self._saved(key)
+        except UnreadableRecord as error:  # only the saved StatefulSet shows whether its pods must be kept
+            self._owner.warn("RecordUnreadable", f"kept the pods of StatefulSet {key}: {error}")
+            return
         annotations = saved.predecessor["metadata"]["annotations"] if saved else {}
         child = ChildId(STATEFUL_SET.group, STATEFUL_SET.kind, key)
         if retention(child, kinds[STATEFUL_SET].owns, annotations) not in deletable:

@@ -30,6 +30,7 @@ import base64
 import hashlib
 import re
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -42,6 +43,7 @@ from pysedna.controller.children.kinds.stateful_set.pods import replacement
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.stateful_sets import RETENTION_POLICY, deletes_claims
 from pysedna.controller.children.tracking import Owner, Relation
+from pysedna.controller.children.unreadable import UnreadableRecord, annotate_command
 from pysedna.controller.helpers.changes import content_of
 from pysedna.controller.helpers.ownership import owner_reference
 
@@ -53,7 +55,8 @@ NOT_OBSERVED = "its controller has not seen its latest spec yet"
 # If the user cancels the replacement by reverting the manifest, the reconciler undoes that edit like any other, which
 # restores the policy from the manifest.
 _MANAGER = "pysedna-replacement"
-_NAME = re.compile(r"[a-z0-9][a-z0-9.-]*")
+_KEY = re.compile(r"[a-z0-9][a-z0-9.-]*/[a-z0-9][a-z0-9.-]*")
+_WITHOUT_RECORD = "only the manifest says what the StatefulSet should be, so its pods may restart"
 # A special value of the annotation that normally holds the manifest's digest. It means that we have created the
 # StatefulSet with fields that its manifest lacks, and are still the field manager of those fields.
 _INHERITING = "inheriting"
@@ -74,12 +77,15 @@ class Saved(NamedTuple):
 
 def recorded(owner: Object, reconciler: str) -> set[ObjectKey]:
     """Return the keys of the StatefulSets whose replacement has begun and has not been cleaned up."""
-    entries = (entry.partition("/") for entry in owner.annotations.get(tracking.REPLACING + reconciler, "").split())
-    return {
-        ObjectKey(namespace, name)
-        for namespace, _, name in entries
-        if _NAME.fullmatch(namespace) and _NAME.fullmatch(name)
-    }
+    return {ObjectKey.parse(entry) for entry in _entries(owner, reconciler) if _KEY.fullmatch(entry)}
+
+
+def check_readable(owner: Object, reconciler: str) -> None:
+    """Raise UnreadableRecord if the owner's annotation has an entry that `recorded` cannot read."""
+    if not all(map(_KEY.fullmatch, _entries(owner, reconciler))):
+        name = tracking.REPLACING + reconciler
+        record = f"the list of StatefulSets that are being replaced, in the annotation {name}"
+        raise UnreadableRecord(record, annotate_command(owner, f"{name}-"), _WITHOUT_RECORD)
 
 
 def recording(reconciler: str, key: ObjectKey, is_replaced: bool, owner: Object) -> Json | None:
@@ -87,11 +93,15 @@ def recording(reconciler: str, key: ObjectKey, is_replaced: bool, owner: Object)
 
     The patch adds `key` if `is_replaced` is true, and otherwise removes it. Return None if nothing would change.
     """
-    keys = recorded(owner, reconciler)
-    if (key in keys) == is_replaced:
+    entries = _entries(owner, reconciler)
+    if (str(key) in entries) == is_replaced:
         return None
-    value = " ".join(sorted(map(str, keys ^ {key})))
+    value = " ".join(sorted(entries ^ {str(key)}))
     return {"metadata": {"annotations": {tracking.REPLACING + reconciler: value or None}}}
+
+
+def _entries(owner: Object, reconciler: str) -> set[str]:
+    return set(owner.annotations.get(tracking.REPLACING + reconciler, "").split())
 
 
 def obstacle(child: Desired, stored: Object, new_spec: Json, pods: Iterable[Object]) -> str:
@@ -178,16 +188,18 @@ def saving(owner: Owner, child: Desired, stored: Object, new: Json) -> Write:
 
 
 def saved_in(revision: Object | None, owner: Owner) -> Saved | None:
-    """Return what the function `saving` stored in `revision`, or None if it is damaged or belongs to another owner."""
+    """Return what the function `saving` stored in `revision`, or None if it belongs to another owner.
+
+    :raises UnreadableRecord: the revision is damaged, or has the format of a later release
+    """
     if revision is None:
         return None
-    try:
+    with suppress(ValueError, LookupError, TypeError, AttributeError):
         saved = msgspec.json.decode(base64.b64decode(revision["data"]["saved"]), type=Saved)
-        is_intact = all(each["spec"]["selector"] and _parts(each) for each in (saved.predecessor, saved.successor))
-        is_ours = saved.predecessor["metadata"]["annotations"][tracking.OWNER] == str(owner.obj.key)
-    except (ValueError, LookupError, TypeError, AttributeError):
-        return None
-    return saved if is_intact and is_ours else None
+        if all(each["spec"]["selector"] and _parts(each) for each in (saved.predecessor, saved.successor)):
+            return saved if saved.predecessor["metadata"]["annotations"][tracking.OWNER] == str(owner.obj.key) else None
+    command = f"kubectl delete controllerrevision {revision.name} --namespace {revision.namespace}"
+    raise UnreadableRecord(f"the saved StatefulSet in the ControllerRevision {revision.key}", command, _WITHOUT_RECORD)
 
 
 def choices(owner: Owner, body: Json, saved: Saved) -> list[Json]:
