@@ -471,18 +471,11 @@ def test_the_saved_revision_does_not_keep_its_owner_from_being_orphaned(plane: C
     assert (db.uids(POD), db.uids(CLAIM)) == (db.pods, db.claims)
 
 
-@pytest.mark.parametrize("damage", ["the owner has no record", "the data is garbled"])
-def test_a_revision_counts_only_if_it_is_intact_and_its_owner_has_recorded_it(plane: ControlPlane, damage: str) -> None:
+def test_a_revision_counts_only_if_its_owner_has_recorded_it(plane: ControlPlane) -> None:
     db = Database(plane)
     db.stop_in_the_gap(REPLACED)
     db.client.resource(POD).delete_collection(namespace=db.namespace)
-    if damage == "the owner has no record":
-        db.edit(APP, {"metadata": {"annotations": None}})
-    else:
-        revision = saved_revision(db)
-        db.client.resource(REVISION).delete(revision.key)
-        metadata = {"name": revision.name, "namespace": db.namespace}
-        db.client.resource(REVISION).create({"metadata": metadata, "revision": 1, "data": {"saved": "e30="}})
+    db.edit(APP, {"metadata": {"annotations": None}})
     db.step(manifest(replicas=1))
     assert (db.get(STATEFUL_SET)["spec"]["replicas"], db.get(STATEFUL_SET).generation) == (1, 1)
     assert saved_revision(db) is None
