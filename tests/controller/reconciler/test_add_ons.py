@@ -8,7 +8,7 @@ from typing import Annotated, Any
 import msgspec
 import pytest
 
-from informers import ConflictError, Object, ObjectKey, kind_of
+from informers import ConflictError, ForbiddenError, Object, ObjectKey, kind_of
 from pysedna.controller import (
     Context,
     CustomResource,
@@ -443,6 +443,17 @@ def test_a_damaged_record_causes_no_loop(programs: Programs, app: App) -> None:
     programs.start(APP, naming([job()]), owns=[JOB], **FILTERED)
     assert programs.settle() <= 2
     assert programs.settle(60) == 0
+
+
+def test_the_log_names_the_upgrade_step_once_for_a_finalizer_that_may_not_be_removed(programs, app, caplog):
+    app.edit(APP, {"metadata": {"finalizers": ["pysedna.io/extra"]}})
+    app.client.resource(APP).delete(app.key)
+    app.client.fail_next("patch", "App", ForbiddenError("cannot patch"), times=3)
+    programs.start(APP, nothing, **FILTERED)
+    for _ in range(5):
+        programs.settle(60)
+    assert caplog.text.count("Remove the operator's finalizer") == 1
+    assert app.get() is None
 
 
 def test_an_orphaning_deletion_after_an_opt_out_keeps_the_children(app: App) -> None:
