@@ -83,10 +83,10 @@ def rolled_out(generation: int = 1) -> dict[str, Any]:
 class Cluster:
     """The server (`api`), and the rest of the cluster, one deliberate step at a time."""
 
-    def __init__(self, *kinds: Kind, definitions: Sequence[Any] = DEFINITIONS) -> None:
+    def __init__(self, *kinds: Kind, definitions: Sequence[Any] = DEFINITIONS, objects: Sequence[Any] = ()) -> None:
         self.time = 1.0e9  # Unix time of the API server and the kubelets
         self.offline: set[str] = set()  # the nodes whose pods `run_kubelets` neither starts nor stops
-        self.api = FakeClient(kinds=[*definitions, *kinds], now=lambda: self.time)
+        self.api = FakeClient(*objects, kinds=[*definitions, *kinds], now=lambda: self.time)
         self.server = backend_of(self.api)
         self.versions: defaultdict[str, list[int]] = defaultdict(list)  # the resource version of each change, by kind
         self._lists: dict[Kind, tuple[int, bytes]] = {}

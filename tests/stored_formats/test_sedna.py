@@ -1,0 +1,162 @@
+"""A manager that starts on the objects of an earlier version goes on where that version has stopped.
+
+Never edit a sample. If a format changes, add a folder with samples that the new code has written.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.claims import Claims
+from pysedna.sedna.edge.ledger import Ledger
+from pysedna.sedna.edge.node import Send
+from pysedna.sedna.jobs import incremental_learning
+from pysedna.sedna.jobs.reconcile.controller import add_job_controller
+from pysedna.testing import FakeClient
+from tests.sedna.jobs import world
+from tests.sedna.jobs.kinds import JOB_KINDS
+from tests.sedna.jobs.learning_scene import LearningScene
+from tests.sedna.jobs.rollouts.fleet import Fleet, crash, models
+
+SAMPLES = Path(__file__).parent / "samples/8393b4c1/sedna"
+UPGRADE_TIME = 1e9 + 35  # the Unix time shortly after the sample of a rollout was taken
+Start = Callable[[str], Fleet]
+
+
+def sample(name: str) -> list[dict[str, Any]]:
+    return json.loads((SAMPLES / f"{name}.json").read_text())
+
+
+@pytest.fixture
+def start(monkeypatch: pytest.MonkeyPatch) -> Start:
+    """start(name) -> a cluster with the objects of a sample, and a manager that has not reconciled anything yet."""
+
+    def start(name: str) -> Fleet:
+        fleet, objects = Fleet(0), sample(name)
+        kinds = [JOB_KINDS[kind] for kind in dict.fromkeys(each["kind"] for each in objects) if kind in JOB_KINDS]
+        fleet.cluster = world.Cluster(objects=objects)
+        setups = [partial(add_job_controller, kind=kind) for kind in kinds]
+        fleet.manager = world.HandManager(fleet.cluster, setups, recorder=fleet.recorder)
+        fleet.fewest = len(fleet.serving()) if name in ("rollout", "halted") else 0
+        monkeypatch.setattr(time, "time", lambda: UPGRADE_TIME + fleet.manager.clock.now())
+        return fleet
+
+    return start
+
+
+def children(cluster: world.Cluster) -> dict[str, Any]:
+    """Return the spec of each child by its UID."""
+    kinds = (world.POD, world.DEPLOYMENT, world.SERVICE)
+    return {each["metadata"]["uid"]: each["spec"] for kind in kinds for each in cluster.all(kind)}
+
+
+def run(fleet: Fleet, seconds: float) -> None:
+    world.pass_time(fleet.cluster, fleet.manager, seconds)
+    assert not fleet.manager.errors
+
+
+@pytest.mark.parametrize("name", ["kinds", "halted", "learning", "adopted-job", "adopted-service"])
+def test_no_child_is_created_changed_or_deleted(start: Start, name: str) -> None:
+    fleet = start(name)
+    before = children(fleet.cluster)
+    run(fleet, 60)
+    assert fleet.manager.reconciles
+    assert children(fleet.cluster) == before
+    assert "RecordUnreadable" not in str(fleet.recorder.events)
+
+
+def test_a_finished_job_stays_finished_without_its_pod(start: Start) -> None:
+    fleet = start("kinds")
+    run(fleet, 60)
+    assert fleet.status((world.SEDNA, "ReidJob"), "reidjob")["phase"] == "Succeeded"
+    assert fleet.cluster.find(world.POD, "reidjob-reid-0") is None
+
+
+@pytest.mark.parametrize("only_record", ["status", "annotation"])
+def test_a_replaced_trainer_gets_the_dataset_with_which_its_job_has_started(start: Start, only_record: str) -> None:
+    fleet = start("kinds")
+    fleet.cluster.patch(world.DATASET, "data-0", {"spec": {"url": "/data/edited.csv"}})
+    fleet.cluster.stop_pod("federat-train-0")
+    if only_record == "status":
+        fleet.cluster.stop_pod("federat-aggregation-0")
+    else:
+        fleet.cluster.patch(world.FL, "federat", {"status": {"inputs": None}}, subresource="status")
+    run(fleet, 60)
+    assert "/data/d.csv" in str((fleet.cluster.find(world.POD, "federat-train-0") or {})["spec"])
+
+
+def test_a_rollout_goes_on_from_the_same_place(start: Start) -> None:
+    fleet = start("rollout")
+    before = fleet.workers()
+    fleet.pass_time(3)
+    assert (models(fleet), fleet.rollout()) == (["v2", "v2", "v1"], "1/3 Running")  # site-1 is still on trial
+    fleet.pass_time(20)
+    assert (models(fleet), fleet.rollout(), fleet.fewest) == (["v2"] * 3, "3/3 Complete", 2)
+    assert [node for node, pod in fleet.workers().items() if pod != before[node]] == ["edge-2"]
+
+
+def test_a_site_on_trial_goes_back_to_its_saved_template(start: Start) -> None:
+    fleet = start("rollout")
+    crash(fleet, 1)
+    fleet.until(lambda: fleet.rollout() == "1/3 Halted", 60)
+    fleet.pass_time(30)
+    assert (models(fleet), fleet.site(1)["reason"]) == (["v2", "v1", "v1"], "RolledBack")
+
+
+def test_a_halt_lasts_until_a_user_runs_the_command_that_the_earlier_version_has_shown(start: Start) -> None:
+    fleet = start("halted")
+    shown = fleet.condition("RolledOut")["message"].split("`")[-2].split()[-1]
+    fleet.pass_time(60)
+    assert (models(fleet), fleet.rollout(), fleet.fewest) == (["v1", "v1"], "0/2 Halted", 2)
+    fleet.annotate(world.MODEL, "little", *shown.split("=", 1))
+    fleet.until(lambda: "crash" in str(fleet.workers().get("edge-1")), 60)
+
+
+def test_a_held_deployment_gets_its_replicas_back(start: Start) -> None:
+    fleet = start("held")
+    assert fleet.cluster.all(world.DEPLOYMENT)[0]["spec"]["replicas"] == 2
+    run(fleet, 60)
+    assert fleet.cluster.all(world.DEPLOYMENT)[0]["spec"]["replicas"] == 3
+
+
+def test_a_learning_job_finishes_its_round_and_its_objects_keep_their_identity_on_the_node(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    scene, ledger = LearningScene(monkeypatch.setattr), Ledger(FakeClient(*sample("ledger")), "sedna").load()
+    scene.cluster, scene.ledger = world.Cluster(objects=sample("learning")), dict(ledger)
+    scene.manager = world.HandManager(scene.cluster, [incremental_learning.setup], recorder=scene.recorder)
+    scene.samples(20)
+    scene.restart_manager()
+    assert (scene.state(), scene.rounds()) == ("Train/Running", 1)
+    trainer = scene.pods()["a-train-0"]["metadata"]["uid"]
+    scene.until(lambda: scene.state() == "Eval/Running", 100)
+    assert scene.pods()["a-train-0"]["metadata"]["uid"] == trainer
+    assert "/output/train/2/model.pb" in scene.environment("a-eval-0")["MODEL_URLS"]
+    scene.until(lambda: scene.rounds() == 2, 100)
+    assert scene.ledger == ledger
+
+
+def test_the_objects_in_a_ledger_are_deleted_from_their_node_if_the_cluster_no_longer_has_them() -> None:
+    claims, deleted = Claims(), []
+    claims.restore(Ledger(FakeClient(*sample("ledger")), "sedna").load(), [])
+    claims.connect("edge-0", 0)
+    for now in range(20):
+        if isinstance(step := claims.next("edge-0", now), Send):
+            deleted += [step.key] if step.operation == "delete" else []
+            claims.acknowledge("edge-0", now)
+    names = [("dataset", "samples"), ("incrementallearningjob", "a"), ("model", "little"), ("model", "model")]
+    assert sorted(deleted) == [Key(kind, "ns", name) for kind, name in names]
+
+
+def test_a_node_keeps_its_one_ledger() -> None:
+    ledger = Ledger(client := FakeClient(*sample("ledger")), "sedna")
+    ledger.save("edge-0", {})
+    assert (ledger.load(), len(client.stored("v1", "ConfigMap"))) == ({"edge-0": {}}, 1)
