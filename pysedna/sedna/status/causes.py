@@ -28,6 +28,7 @@ _ADVICE = {
     "WorkerRejected": "Change what the API server objects to. The manager tries again within a minute.",
     "ServerError": "Check the API server. The manager tries again within a minute.",
     "AutoscalingUnavailable": "Remove hpa from the spec, or install the autoscaling API.",
+    "RecordUnreadable": "Run the version of the manager that has written the record, or discard the record.",
     "ModelInvalid": "Correct the Model.",
     "DatasetInvalid": "Correct the Dataset.",
     "SecretInvalid": "Correct the Secret.",

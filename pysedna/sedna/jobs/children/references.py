@@ -36,7 +36,7 @@ Annotations = Mapping[str, str]
 _hash_of = lru_cache(maxsize=256)(spec_hash)  # a rollout compares the ID of its version for each site
 
 
-class Version(Base, frozen=True, kw_only=True):
+class Version(Base, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The fields of a Model's spec that decide which files a worker gets. The format matters only on a hub."""
 
     url: str

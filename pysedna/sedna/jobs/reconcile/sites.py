@@ -20,7 +20,7 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, SiteRec
 from pysedna.sedna.jobs.reconcile.pod_warnings import PodWarnings
 from pysedna.sedna.jobs.reconcile.preparation import DryRun
 from pysedna.sedna.jobs.reconcile.record_store import RecordStore
-from pysedna.sedna.jobs.rollouts.records import REVISION, Rollout, read_rollout, read_site
+from pysedna.sedna.jobs.rollouts.records import REVISION, Rollout, read_rollout, read_site, unreadable
 
 
 class Sites:
@@ -41,8 +41,9 @@ class Sites:
         """Return `observed` with the job's records and warnings, and with the rollouts of the named Models."""
         records = self.records.of_job(job, context)
         warnings = self.warnings.update(job.key, observed.download_pods.values(), context)
-        found = self._rollouts(job.namespace, models, context)
-        return replace(observed, records=records, rollouts=found, warnings=warnings)
+        of_models = self._of_models(job.namespace, models, context)
+        problem = unreadable([*records.values(), *of_models.values()])
+        return replace(observed, records=records, rollouts=_rollouts(of_models), warnings=warnings, unreadable=problem)
 
     def roll_out(self, snapshot: JobSnapshot, dry_run: DryRun, context: Context) -> Choice:
         """Store the next records of a job's sites, and return the result of `rollouts.with_rollout`.
@@ -64,13 +65,13 @@ class Sites:
         """Record that the workers of a paused or invalid job cannot be replaced, so that no rollout waits for them."""
         records = self.records.of_job(job, context)
         models = (site.model for site in map(read_site, records.values()) if site is not None)
-        for record in rollouts.paused_records(records, self._rollouts(job.namespace, models, context)):
+        for record in rollouts.paused_records(records, _rollouts(self._of_models(job.namespace, models, context))):
             _save(context, job, record)
 
-    def _rollouts(self, namespace: str, names: Iterable[str], context: Context) -> Mapping[str, Rollout]:
+    def _of_models(self, namespace: str, names: Iterable[str], context: Context) -> Mapping[str, Object | None]:
+        """Return the record of each named Model that exists."""
         models = [context.lister(MODEL).get(ObjectKey(namespace, name)) for name in names if name]
-        found = {model.name: read_rollout(self.records.of_model(model, context)) for model in models if model}
-        return {name: rollout for name, rollout in found.items() if rollout is not None}
+        return {model.name: self.records.of_model(model, context) for model in models if model}
 
     def _now(self) -> float:
         """Return the Unix time, which the next manager can use too. This time does not jump with the system's clock."""
@@ -92,6 +93,10 @@ def obsolete_records(snapshot: JobSnapshot) -> list[Object]:
     return [
         each for name, each in snapshot.observed.records.items() if name not in needed and not snapshot.spec_problem
     ]
+
+
+def _rollouts(records: Mapping[str, Object | None]) -> Mapping[str, Rollout]:
+    return {name: rollout for name, stored in records.items() if (rollout := read_rollout(stored)) is not None}
 
 
 def _save(context: Context, job: Object, record: SiteRecord) -> None:

@@ -31,6 +31,7 @@ _PERMANENT = frozenset(
         problems.NO_TRAINING_WORKERS,
         problems.PORT_CLASH,
         problems.PROGRESS_DEADLINE_EXCEEDED,
+        problems.RECORD_UNREADABLE,
         problems.ROLLBACK_FAILED,
         problems.ROLLED_BACK,
         problems.TOO_LARGE,

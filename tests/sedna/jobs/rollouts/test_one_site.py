@@ -263,14 +263,10 @@ def test_a_worker_is_not_replaced_while_its_record_cannot_be_stored(fleet: Fleet
     fleet.until(lambda: fleet.serving() and uid(fleet) != before)
 
 
-@pytest.mark.parametrize("damage", ["{", "{}", None])
-def test_a_damaged_or_deleted_record_is_written_again_without_a_restart(fleet: Fleet, damage: str | None) -> None:
+def test_a_deleted_record_is_written_again_without_a_restart(fleet: Fleet) -> None:
     before = uid(fleet)
     for record in fleet.cluster.all(REVISION):
-        if damage is None:
-            fleet.cluster.delete(REVISION, record["metadata"]["name"])
-        else:
-            fleet.annotate(REVISION, record["metadata"]["name"], "sedna.io/state", damage)
+        fleet.cluster.delete(REVISION, record["metadata"]["name"])
     fleet.pass_time(30)
     assert uid(fleet) == before
     fleet.ship("crash")

@@ -65,14 +65,6 @@ def test_a_deployment_with_a_forbidden_edit_keeps_running_and_a_rollback_leaves_
     assert "/etc" not in str(fleet.workers())
 
 
-def test_a_saved_template_that_is_nested_too_deeply_blocks_no_edit() -> None:
-    fleet = Fleet(1)
-    for record in fleet.cluster.all(REVISION):
-        fleet.annotate(REVISION, record["metadata"]["name"], TEMPLATE, '{"spec":' + "[" * 100_000)
-    fleet.edit_site(0, image="worker:2")
-    fleet.until(lambda: "worker:2" in str(fleet.workers()), 60)
-
-
 @pytest.mark.parametrize(
     ("image", "restored"),
     [("pysedna-downloader:9", DOWNLOADER_IMAGE), ("mirror:5000/loader:9", "mirror:5000/loader:9")],
