@@ -35,7 +35,8 @@ from tests.support.request_time import RequestTime
 from tests.support.threads import Threads
 
 pytest_plugins = ["tests.support.browser", "tests.support.properties", "tests.support.skips", "pysedna.pytest_plugin"]
-collect_ignore = ["e2e"]  # boots a virtual machine, so it runs only when it is named
+# These folders need a virtual machine or an earlier commit, so they run only when they are named.
+collect_ignore = ["e2e", "upgrade"]
 
 NODES = ("node-1", "node-2")
 IN_OWN_PROCESS = "PYSEDNA_TEST_IN_OWN_PROCESS"

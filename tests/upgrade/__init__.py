@@ -1,0 +1,1 @@
+"""Upgrades from an earlier commit to the checkout: `make test-upgrade FROM=commit`."""
