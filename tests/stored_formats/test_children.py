@@ -138,7 +138,12 @@ def test_without_updates_a_recorded_job_does_not_run_again_with_another_image(na
     assert sample.names(JOB) == []
 
 
-UNREADABLE = ['{"completed-job/restore": ', '["a later format"]', '{"completed-job/restore": ["1", "2", "3", "4"]}']
+UNREADABLE = [
+    '{"completed-job/restore": ',
+    '["a later format"]',
+    '{"completed-job/restore": ["0123456789abcdef", "uid", "", "a fourth field"]}',
+    '{"completed-job/restore": ["v3:0123456789abcdef", "uid", ""]}',
+]
 
 
 @pytest.mark.parametrize("text", UNREADABLE)
@@ -206,8 +211,9 @@ def test_an_unreadable_saved_stateful_set_is_not_guessed_until_it_is_discarded()
     sample = with_unreadable_revision()
     with pytest.raises(
         TemporaryError, match=r"kubectl delete controllerrevision db.predecessor --namespace replacement$"
-    ):
+    ) as raised:
         sample.reconcile()
+    assert raised.value.delay == 10  # no event shows that the user has run the command
     assert (sample.names(STATEFUL_SET), sample.names(POD)) == ([], ["db-0"])
     sample.delete(REVISION)
     sample.reconcile()

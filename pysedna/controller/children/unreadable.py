@@ -9,6 +9,8 @@ from __future__ import annotations
 from informers import Object
 from pysedna.controller.errors import TemporaryError
 
+_RETRY_SECONDS = 10.0  # a record may be in an object that we do not watch
+
 
 class UnreadableRecord(TemporaryError):
     """We cannot read a record without which we might repeat work or delete something.
@@ -21,7 +23,8 @@ class UnreadableRecord(TemporaryError):
     def __init__(self, record: str, command: str, effect: str) -> None:
         super().__init__(
             f"cannot read {record}. If a later release of the operator has written this record, deploy that release "
-            f"again. Or discard the record, after which {effect}: {command}"
+            f"again. Or discard the record, after which {effect}: {command}",
+            delay=_RETRY_SECONDS,
         )
 
 

@@ -7,6 +7,7 @@ The annotation is a JSON object. Its names are the keys of the Jobs, and each va
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Mapping
 from functools import lru_cache
 from typing import NamedTuple
@@ -17,6 +18,7 @@ from informers import Json, Object
 from pysedna.controller.children.desired import Desired
 
 _PART = 8  # hex digits
+_DIGEST = re.compile("[0-9a-f]{16}")
 
 
 class CompletedJob(NamedTuple):
@@ -42,9 +44,10 @@ def decode(text: str) -> Record | None:
     """Return the record in an annotation, or None if the annotation is damaged or has the format of a later release."""
     try:
         entries = msgspec.json.decode(text or "{}", type=dict[str, list[str]])
-        return {key: CompletedJob(*each) if len(each) == 3 else _FirstVersion(*each) for key, each in entries.items()}
+        record = {key: CompletedJob(*each) if len(each) == 3 else _FirstVersion(*each) for key, each in entries.items()}
     except (msgspec.DecodeError, TypeError):
         return None
+    return record if all(_DIGEST.fullmatch(entry.digest) for entry in record.values()) else None
 
 
 def encode(record: Record) -> str:
