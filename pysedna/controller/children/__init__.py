@@ -29,7 +29,8 @@ request that changes the owner object is sent by the class `owner.OwnerHandle`.
 
 When the owner is deleted, the garbage collector deletes the children that have an owner reference. Our finalizer
 deletes the children that cannot have an owner reference, unless the user asked to orphan them. The module `ending` has
-the table of all cases, `propagation` finds out what the user asked for, and `cleanup` sends the requests.
+the table of all cases, `propagation` finds out from the owner's `marker` what the user asked for, and `cleanup` sends
+the requests.
 
 Invariants:
 

@@ -64,9 +64,11 @@ class Findings:
 
 
 def owner_inputs(owner: Owner) -> bytes:
-    """Return a hash of the parts of `owner` that can change, and that `plan.next_write` reads for every child."""
+    """Return a hash of the parts of `owner` that can change, and that decide whether a child needs a write."""
     metadata = tracking.without_tracking({"labels": dict(owner.obj.labels), "annotations": dict(owner.obj.annotations)})
-    return hashlib.sha256(msgspec.json.encode([metadata, owner.obj.finalizers, owner.is_deleted])).digest()
+    return hashlib.sha256(
+        msgspec.json.encode([metadata, owner.obj.finalizers, owner.is_deleted, owner.has_marker])
+    ).digest()
 
 
 def fingerprint(child: object, encoded: bytes, of_owner: bytes) -> Hashable:

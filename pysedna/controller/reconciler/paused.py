@@ -23,8 +23,8 @@ def report_pause(owner: OwnerHandle, children: ChildSet, session: StatusSession,
     verdict, result = status.ON_HOLD, None
     if owner.latest.is_deleted:
         verdict = status.DELETION_ON_HOLD
-        # Whether the deletion orphans the children is known only from watch events, which we keep in memory. The
-        # operator may restart during the pause, so save this deletion policy on the object now.
+        # Save the deletion policy on the object now. During the pause, the operator may restart and forget the watch
+        # events, and a deletion of the namespace may take the deletion marker along.
         children.cleanup.find_ending(seen)
     elif (function := session.shared.spec.while_paused) is not None:
         result = call_function(function, children, session, NOT_ENDING)
