@@ -52,5 +52,8 @@ def plan_pruning(
     # A desired child may be the replacement for an old child that holds data. If the desired child is being deleted,
     # keep the old child, or else both children would be lost.
     is_leaving = any(each.stored is not None and each.stored.deletion_timestamp for each in desired.values())
-    delete = retention.deletable_now(obsolete, unwritten, only_obstacles=only_obstacles, keep_data=is_leaving)
+    existing = (each.id for each in desired.values() if each.stored is not None)
+    delete = retention.deletable_now(
+        obsolete, unwritten, only_obstacles=only_obstacles, keep_data=is_leaving, existing=existing
+    )
     return PruningPlan(split_off_orphans(ending, owner, delete)[0], left)

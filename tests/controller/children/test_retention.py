@@ -32,6 +32,10 @@ def child(kind: tuple[str, str], key: str, *, keep: bool = False, referenced: bo
     return Stored(obj, Owns(kind, **options))
 
 
+def with_fields(stored: Stored, **fields: Any) -> Stored:
+    return stored._replace(obj=Object.from_dict(stored.obj.to_dict() | fields))
+
+
 @pytest.mark.parametrize(
     ("kind", "options", "annotations", "expected"),
     [
@@ -144,7 +148,7 @@ def test_an_old_child_goes_before_its_rejected_successor_only_if_it_is_in_the_wa
     kind: tuple[str, str], spec: dict[str, Any], message: str, is_deleted: bool
 ) -> None:
     old, new = child(kind, "ns/old", prune=True), child(kind, "ns/new")
-    old = old._replace(obj=Object.from_dict(old.obj.to_dict() | {"spec": spec}))
+    old = with_fields(old, spec=spec)
     rejected = Outcome(new.id, new.owns, error=ApiError(message, status=403))
     assert retention.deletable_now([old], [rejected], only_obstacles=False) == ([old] if is_deleted else [])
 
@@ -154,3 +158,29 @@ def test_a_child_with_data_stays_until_every_desired_child_has_been_written(exis
     claim, other = child(CLAIM, "ns/data", prune=True), child(DEPLOYMENT, "ns/web")
     unwritten = Outcome(other.id, other.owns, other.obj if exists else None, waiting="it has to wait")
     assert retention.deletable_now([claim, NEAR], [unwritten], only_obstacles=False) == [NEAR]
+
+
+@pytest.mark.parametrize(
+    ("missing", "existing", "is_deleted"),
+    [
+        pytest.param("taken/login", ["other/login"], True, id="one of several copies"),
+        pytest.param("taken/login", [], False, id="the only child moves"),
+        pytest.param("taken/login", ["other/token"], False, id="another Secret is no copy"),
+        pytest.param("old/renamed", ["other/login"], False, id="a copy gets a new name"),
+    ],
+)
+def test_a_missing_child_keeps_a_copy_only_in_its_own_namespace(
+    missing: str, existing: list[str], is_deleted: bool
+) -> None:
+    old, new = child(SECRET, "old/login"), child(SECRET, missing)
+    others = [child(SECRET, key).id for key in existing]
+    deleted = retention.deletable_now([old], [Outcome(new.id, new.owns)], only_obstacles=False, existing=others)
+    assert deleted == [old] * is_deleted
+
+
+def test_an_old_child_that_stays_keeps_what_it_refers_to_directly_or_not() -> None:
+    web = with_fields(child(DEPLOYMENT, "old/web"), spec={"serviceAccountName": "runner"})
+    account = with_fields(child(("v1", "ServiceAccount"), "old/runner"), imagePullSecrets=[{"name": "pull"}])
+    pull, unused, new = child(SECRET, "old/pull"), child(SECRET, "old/unused"), child(DEPLOYMENT, "new/web")
+    old = [pull, unused, account, web]
+    assert retention.deletable_now(old, [Outcome(new.id, new.owns)], only_obstacles=False) == [unused]
