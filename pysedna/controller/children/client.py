@@ -11,8 +11,11 @@ from pysedna.controller.children import plan
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.plan import Write
+from pysedna.controller.children.retention import Stored
+from pysedna.controller.children.stateful_sets import STATEFUL_SET
 from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.helpers.ownership import write_checked
+from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.guarded_backend import is_held
 from pysedna.controller.loop.own_versions import ABSENT
 
@@ -35,6 +38,13 @@ class ChildClient:
         if kind not in self._resources:
             self._resources[kind] = (self._client or self._attempt.client).resource(kind).with_managed_fields()
         return self._resources[kind]
+
+    def with_spec(self, child: Stored) -> Stored:
+        """Read a StatefulSet that is cached only in part, because its spec decides whether the child may be pruned."""
+        if not child.owns.is_partial or (child.obj.api_version, child.obj.kind) != STATEFUL_SET:
+            return child
+        live = get_live(self.resource(STATEFUL_SET), child.id.key)
+        return child._replace(obj=live) if live is not None and live.uid == child.obj.uid else child
 
     def send(self, kind: GroupVersionKind, child: ChildId, write: Write, *, quietly: bool = False) -> Object | None:
         """Send one write, and return the child as the server has stored it; None if the child is gone.

@@ -84,8 +84,8 @@ class Owns(CacheOptions):
         replaced just to enlarge its volumes. PersistentVolumeClaims, PersistentVolumes, Namespaces and CRDs are never
         replaced
     :param prune: whether a child is deleted when it is no longer desired. By default, all children are pruned except
-        those that may hold data: PersistentVolumeClaims, PersistentVolumes, Namespaces, CRDs, and Secrets with
-        ``update=False``
+        those that may hold data: PersistentVolumeClaims, PersistentVolumes, Namespaces, CRDs, Secrets with
+        ``update=False``, and StatefulSets whose claims would be deleted with them
     :param keep: whether a child is never deleted, not even when its owner is deleted. By default only CRDs are kept. To
         override this for a single child, annotate it with ``pysedna.io/keep`` ("true" or "false") or with
         ``helm.sh/resource-policy: keep``

@@ -1,0 +1,53 @@
+"""By default, the claims of a StatefulSet are not lost by pruning."""
+
+import pytest
+
+from pysedna.controller import Owns
+from pysedna.testing import FakeClient
+from tests.controller.children.apps import APP, STATEFUL_SET, App, condition, definition, naming, workload
+
+CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+
+
+def database(when_deleted="Retain", *, has_claims=True, container=None):
+    templates = [{"metadata": {"name": "data"}, "spec": CLAIM}] * has_claims
+    policy = {"whenDeleted": when_deleted}
+    return workload(
+        STATEFUL_SET,
+        container,
+        serviceName="a",
+        volumeClaimTemplates=templates,
+        persistentVolumeClaimRetentionPolicy=policy,
+    )
+
+
+@pytest.fixture
+def app():
+    return App(FakeClient(kinds=[definition()]))
+
+
+@pytest.mark.parametrize("opts_out", [False, True], ids=["no longer desired", "opt-out"])
+@pytest.mark.parametrize("metadata_only", [False, True], ids=["whole", "only metadata"])
+@pytest.mark.parametrize(
+    ("manifest", "prune", "stays"),
+    [
+        pytest.param(database("Delete"), None, True, id="claims would go"),
+        pytest.param(database("Delete"), True, False, id="prune=True"),
+        pytest.param(database("Delete", has_claims=False), None, False, id="no claims"),
+        pytest.param(database("Retain"), None, False, id="claims stay"),
+    ],
+)
+def test_a_stateful_set_is_pruned_only_if_no_claim_goes_with_it(app, manifest, prune, stays, metadata_only, opts_out):
+    owns = Owns(STATEFUL_SET, prune=prune, metadata_only=metadata_only)
+    app.reconcile(naming([manifest]), owns, manages=lambda _: True)
+    app.reconcile(naming([]), owns, manages=lambda _: not opts_out)
+    assert bool(app.get(STATEFUL_SET)) == stays
+    if not opts_out:
+        assert bool(condition(app.get(), "ChildrenLeft")) == stays
+
+
+def test_finalize_can_prune_a_stateful_set_whose_claims_go_with_the_deleted_owner(app):
+    app.reconcile(naming([database("Delete")]), STATEFUL_SET, finalize=naming([]))
+    app.client.resource(APP).delete(app.key)
+    app.reconcile(naming([database("Delete")]), STATEFUL_SET, finalize=naming([]))
+    assert not app.get(STATEFUL_SET)
