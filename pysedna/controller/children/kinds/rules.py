@@ -63,6 +63,11 @@ class KindRules:
         """Return the extra permissions that children with the options `owns` require in their namespaces."""
         return []
 
+    # The start of a reconcile
+
+    def before_function(self) -> None:
+        """Repair this kind's annotation on the owner. Called for each owned kind, before the user's function runs."""
+
     # One child
 
     def is_from_earlier_cleanup(self, stored: Object) -> bool:
