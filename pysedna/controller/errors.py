@@ -65,8 +65,8 @@ class TemporaryError(ControllerError):
 class OwnershipConflict(TemporaryError):
     """An existing object has the name of a desired child, but has another controller or must not be adopted.
 
-    The error is also raised if `finalize` desires a Job that is left from an earlier cleanup and must be kept. In all
-    cases, the existing object was not changed.
+    The error is also raised if `finalize` desires a Job whose name is taken: by a Job of `reconcile`, or by a Job that
+    is left from an earlier cleanup and must be kept. In all cases, the existing object was not changed.
     """
 
 

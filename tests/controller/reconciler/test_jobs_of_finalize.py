@@ -21,6 +21,10 @@ def back_up(_: Json, context: Context) -> None:
     context.apply_children([job("backup:1")], prune=False)
 
 
+def keep_jobs(_: Json, context: Context) -> None:
+    context.apply_children(context.children(JOB))
+
+
 def has_no_spec(obj: Object) -> bool:
     return not obj.get("spec")
 
@@ -86,7 +90,7 @@ def test_in_a_deletion_in_the_foreground_the_job_starts_after_the_garbage_collec
 
 def test_a_job_that_reconcile_has_created_does_not_hold_up_the_deletion(programs: Programs) -> None:
     App(programs.client)
-    programs.start(APP, back_up, finalize=back_up, owns=[JOB])
+    programs.start(APP, back_up, finalize=keep_jobs, owns=[JOB])
     programs.settle()
     programs.client.resource(APP).delete("default/a")
     programs.settle(1)
