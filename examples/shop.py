@@ -57,6 +57,6 @@ def reconcile(shop: Shop, context: Context) -> None:
 
 
 def setup(manager: Manager) -> None:
-    password = Owns(core.Secret, update=False, keep=True)  # written once, and outlives the Shop as the volume does
+    password = Owns(core.Secret, update=False)  # written once, and outlives the Shop as the volume does
     migration = Owns(Job, replace=True)
     manager.reconciler(Shop, reconcile, owns=[password, core.Service, StatefulSet, migration, Deployment])
