@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.controller import TemporaryError
+from pysedna.controller import Owns, TemporaryError
 from pysedna.controller.children.kinds import rules_for
 from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
 from pysedna.controller.children.kinds.stateful_set.pods import misfit
@@ -81,7 +81,7 @@ def test_a_stateful_set_is_pruned_only_after_its_controller_has_seen_retain(
     when_deleted: str, observed: int | None, waits: bool
 ) -> None:
     def prune() -> None:
-        app.reconcile(naming([]), STATEFUL_SET)
+        app.reconcile(naming([]), Owns(STATEFUL_SET, prune=True))
 
     app = App(FakeClient(definition()))
     for replicas, policy in enumerate(["Delete", when_deleted], start=1):
