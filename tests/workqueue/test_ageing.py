@@ -6,7 +6,7 @@ import itertools
 
 import pytest
 
-from tests.workqueue.states import state
+from tests.workqueue.states import drain, state
 from workqueue.core import AGEING_INTERVAL, QueueState
 
 
@@ -81,3 +81,51 @@ def test_without_a_maximum_age_the_order_is_strict() -> None:
     for index in range(50):
         core.add(f"new {index}", 0, 0)
     assert [take(core, 1e9) for _ in range(51)][-1] == "old"
+
+
+def flooded(old_items: int) -> QueueState[str]:
+    """Return a queue in which, from the time 1, old items of low priority wait below 300 fresh items."""
+    core = state(max_priority_age=0)
+    for index in range(old_items):
+        core.add(f"old {index}", -100, 0)
+    for index in range(300):
+        core.add(f"fresh {index}", 0, 0)
+    return core
+
+
+def fresh_runs_before(core: QueueState[str], aged_runs: list[int], now: float) -> tuple[list[int], float]:
+    """Work until the aged runs have taken these seconds. Return how many 1 s runs preceded each, and the time."""
+    counts = []
+    for seconds in aged_runs:
+        count = 0
+        while (item := take(core, now)) is not None and item.startswith("fresh"):
+            count, now = count + 1, now + 1
+            core.done(item, now)
+        assert item is not None
+        core.done(item, now := now + seconds)
+        counts.append(count)
+    return counts, now
+
+
+@pytest.mark.parametrize(
+    ("aged_runs", "fresh_runs"),
+    [
+        pytest.param([1, 1, 1, 1], [7, 7, 7, 7], id="quick runs get every eighth turn"),
+        pytest.param([50, 50, 50, 50], [7, 7, 50, 50], id="slow runs are paid for"),
+        pytest.param([1, 3600, 1, 1], [7, 7, 7, 7], id="the longest run is free"),
+        pytest.param([20, 3600, 1, 1], [7, 7, 20, 7], id="a run is paid for once it is no longer the longest"),
+        pytest.param([50, 1, 50, 1], [7, 7, 7, 50], id="a quick run in between changes nothing"),
+    ],
+)
+def test_aged_runs_get_at_most_half_of_the_time(aged_runs: list[int], fresh_runs: list[int]) -> None:
+    assert fresh_runs_before(flooded(old_items=4), aged_runs, 1)[0] == fresh_runs
+
+
+def test_a_backlog_does_not_pay_for_an_earlier_backlog() -> None:
+    core = flooded(old_items=2)
+    _, now = fresh_runs_before(core, [100, 100], 1)
+    drain(core, now)
+    core.add("old", -100, now)
+    for index in range(200):
+        core.add(f"fresh {index}", 0, now)
+    assert fresh_runs_before(core, [1], now + 1)[0] == [0]
