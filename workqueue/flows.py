@@ -20,10 +20,11 @@ TURN_COST = 0.003
 
 Without this cost, a stream of new flows would keep the virtual time from advancing, and an older flow would starve.
 """
-MAX_DEBT = 30.0
-"""Seconds by which a flow can be ahead of the virtual time.
+MAX_FIRST_CHARGE = 30.0
+"""Seconds that a flow is charged at most for a run, unless an earlier run of the flow has taken longer.
 
 Without this limit, one run that hung for an hour would stall its flow until each other flow had worked for an hour.
+The limit rises to the flow's longest run, because a flow whose runs are all that slow must pay for them in full.
 """
 
 
@@ -55,6 +56,7 @@ class Fifo(Generic[T]):
 @dataclass(slots=True)
 class _Flow(Generic[T]):
     used: float  # seconds of worker time, counted from the virtual time at which the flow appeared
+    charge_limit: float = MAX_FIRST_CHARGE
     items: OrderedDict[T, None] = field(default_factory=OrderedDict)
 
 
@@ -106,7 +108,9 @@ class FairQueue(Generic[T]):
     def charge(self, flow: Hashable, seconds: float) -> None:
         """Charge `flow` for a run that has taken `seconds`."""
         charged = self._find_or_start(flow)
-        charged.used = min(charged.used + seconds, self._virtual_time + MAX_DEBT)
+        if seconds > charged.charge_limit:
+            seconds, charged.charge_limit = charged.charge_limit, seconds
+        charged.used += seconds
 
     def _find_or_start(self, key: Hashable) -> _Flow[T]:
         flow = self._flows.get(key)
