@@ -239,6 +239,16 @@ class QueueShell(ABC, Generic[T]):
         with self._lock:
             return self._core.priority(item)
 
+    def ready_since(self, item: T) -> float | None:
+        """Return when an item that is being processed began to wait for its worker, as a time on the queue's clock.
+
+        Returns None if the item is not being processed.
+
+        :param item: the item that was added, or an equal value
+        """
+        with self._lock:
+            return self._core.ready_since(item)
+
     def next_due(self) -> float:
         """Return the time on the queue's clock at which the next delayed item is due, or infinity if there is none."""
         with self._lock:

@@ -193,6 +193,20 @@ def test_priority_returns_that_of_the_current_run_or_else_the_queued_one() -> No
     assert isinstance(caught.value, WorkQueueError)
 
 
+def test_ready_since_is_when_the_item_began_to_wait_for_its_current_worker(clock: FakeClock) -> None:
+    queue, start = WorkQueue[str](clock=clock), clock.now()
+    queue.add_after("a", 5)
+    clock.advance(8)
+    assert queue.ready_since("a") is None
+    with queue.processing():
+        queue.add("a")
+        clock.advance(2)
+        assert queue.ready_since("a") == start + 5
+    clock.advance(1)
+    with queue.processing():
+        assert queue.ready_since("a") == start + 10
+
+
 def test_a_retry_keeps_its_priority(clock: FakeClock) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add("a", priority=-100)

@@ -60,6 +60,8 @@ class Attempt:
     :param run_all: sends requests that do not depend on each other
     :param run_coroutine: blocks until a coroutine has ended on the manager's event loop, and returns its result
     :param lifespans: the value that each function passed to `Manager.lifespan` has yielded
+    :param ready_since: the clock time at which the key began to wait for a worker; None if no worker has taken the key
+    :param min_interval: see `Controller`
     """
 
     unguarded: Client
@@ -77,6 +79,8 @@ class Attempt:
     run_coroutine: Callable[[Awaitable[object], Attempt], object] = _no_event_loop
     lifespans: Mapping[Any, Any] = field(default_factory=dict)
     dry_run: bool = False
+    ready_since: float | None = None
+    min_interval: float = 0.0
 
     def __post_init__(self) -> None:
         self.resync_within = math.inf

@@ -98,7 +98,7 @@ class Processor:
         self.pace = Pace(queue, clock.now)
         self._name, self._handler, self._caches = name, handler, caches
         self._client, self._queue, self._clock, self._gate, self._recorder = client, queue, clock, gate, recorder
-        self._workers, self._timeout = workers, timeout
+        self._workers, self._timeout, self._min_interval = workers, timeout, min_interval
         self._throttle = Throttle(min_interval, clock.now) if min_interval else None
         self.failures, self._watchdog = FailureLog(clock), Watchdog(clock.now, timeout)
         self._lock = threading.Lock()
@@ -172,6 +172,8 @@ class Processor:
             run_all=self.run_all,
             run_coroutine=self._run_coroutine,
             lifespans=self.runtime.values,
+            ready_since=self._queue.ready_since(key),
+            min_interval=self._min_interval,
         )
 
     def forget_if_gone(self, key: ObjectKey) -> None:

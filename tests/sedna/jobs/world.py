@@ -261,7 +261,9 @@ class HandManager:
         def add(key: ObjectKey, delay: float = 0.0, priority: int | None = None) -> None:
             self._add(name, key, delay)
 
-        return SimpleNamespace(add=add, add_after=add, add_rate_limited=add, forget=id, priority=lambda key: 0)
+        return SimpleNamespace(
+            add=add, add_after=add, add_rate_limited=add, forget=id, priority=lambda _: 0, ready_since=lambda _: None
+        )
 
     def _add(self, name: str, key: ObjectKey, delay: float) -> None:
         """Queue a key. As in a `WorkQueue`, the earlier time counts."""
