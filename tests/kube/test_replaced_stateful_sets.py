@@ -22,6 +22,7 @@ from pysedna.controller.children.kinds.stateful_set.replacing import REVISION
 from pysedna.controller.children.tracking import HELD_FOR, PAUSED
 from pysedna.testing import ControlPlane, reconcile_once
 from tests.controller.children.apps import APP, MAP, POD, STATEFUL_SET, App, Json, child, condition, definition, naming
+from tests.controller.children.markers import remove_marker
 from tests.controller.children.test_replacement import claim, database
 from tests.support.cluster import kubernetes_version
 from tests.support.waiting import eventually
@@ -513,12 +514,11 @@ def test_an_opt_out_in_the_gap_leaves_no_pod_of_an_add_on_behind(plane: ControlP
 def test_held_pods_in_another_namespace_go_with_their_owner_only_after_a_cascade(
     plane: ControlPlane, caplog: pytest.LogCaptureFixture, cascade: bool
 ) -> None:
-    def step(new: Json, **options: Any) -> Any:
+    def step(new: Json) -> Any:
         outside = new | {"metadata": {"name": "b", "namespace": db.namespace}}
         owner.reconcile(
             naming([outside]),
             Owns(STATEFUL_SET, replace=True, namespaces=[db.namespace], trusted_namespaces=[db.namespace]),
-            **options,
         )
         return next((each for each in db.all(STATEFUL_SET) if each.name == "b"), None)
 
@@ -535,8 +535,10 @@ def test_held_pods_in_another_namespace_go_with_their_owner_only_after_a_cascade
     replaced = manifest(**apart, podManagementPolicy="Parallel")
     eventually(lambda: (stored := step(replaced)) is None or stored.deletion_timestamp, "it is deleted", interval=0.1)
     eventually(lambda: len(db.all(STATEFUL_SET)) == 1, "the StatefulSet is gone")
+    if not cascade:
+        remove_marker(owner)
     owner.client.resource(APP).delete(owner.key)
-    step(replaced, cascade=cascade)
+    step(replaced)
     assert (owner.get(), len(pods()), "ChildrenKept" in caplog.text) == (None, 0 if cascade else 1, not cascade)
 
 

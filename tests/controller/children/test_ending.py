@@ -7,13 +7,14 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.controller.children.ending import Deletion, Ending, expects_late_children, plan_cleanup
+from pysedna.controller.children.ending import Ending, expects_late_children, plan_cleanup
+from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.retention import Stored
 from pysedna.controller.children.tracking import CONTROLLER, PAUSED, Owner
 from tests.controller.children.test_retention import DEPLOYMENT, MAP, NAMESPACE, OWNER, child
 
 CLAIM, STATEFUL_SET = ("v1", "PersistentVolumeClaim"), ("apps/v1", "StatefulSet")
-CASCADE, ORPHAN, UNKNOWN, UNCONTRADICTED = Deletion
+POLICIES = ("Cascade", "Orphan", None)
 
 
 def edited(obj: Object, spec: Any = None, **metadata: Any) -> Object:
@@ -51,13 +52,12 @@ CHILDREN = [
     ("owner", "ending", "delete", "in_doubt"),
     [
         (OWNER, Ending(has_opted_out=True), "config web orphan far-config far-database", ""),
-        (DELETED, Ending(CASCADE), "web far-config far-data far-database", ""),
-        (DELETED, Ending(ORPHAN), "web", ""),
-        (DELETED, Ending(UNKNOWN), "web", "far-config far-data far-database"),
-        (DELETED, Ending(CASCADE, has_opted_out=True), "web far-config far-database", ""),
-        (DELETED, Ending(ORPHAN, has_opted_out=True), "web", ""),
-        (DELETED, Ending(UNKNOWN, has_opted_out=True), "web", "far-config far-database"),
-        (DELETED, Ending(UNCONTRADICTED, has_opted_out=True), "web far-config", "far-database"),
+        (DELETED, Ending("Cascade"), "web far-config far-data far-database", ""),
+        (DELETED, Ending("Orphan"), "web", ""),
+        (DELETED, Ending(None), "web", "far-config far-data far-database"),
+        (DELETED, Ending("Cascade", has_opted_out=True), "web far-config far-database", ""),
+        (DELETED, Ending("Orphan", has_opted_out=True), "web", ""),
+        (DELETED, Ending(None, has_opted_out=True), "web", "far-config far-database"),
     ],
     ids=[
         "opted out",
@@ -67,7 +67,6 @@ CHILDREN = [
         "opted out and deleted, cascade",
         "opted out and deleted, orphan",
         "opted out and deleted, unknown",
-        "opted out and deleted, uncontradicted",
     ],
 )
 def test_each_ending_deletes_exactly_the_children_of_its_row(
@@ -80,23 +79,23 @@ def test_each_ending_deletes_exactly_the_children_of_its_row(
     assert plan.paused is None
 
 
-@pytest.mark.parametrize("deletion", Deletion)
-def test_no_child_inside_the_namespace_is_deleted_while_the_garbage_collector_orphans(deletion: Deletion) -> None:
-    plan = plan_cleanup(Ending(deletion), deleted(finalizers=["orphan"]), CHILDREN)
+@pytest.mark.parametrize("policy", POLICIES)
+def test_no_child_inside_the_namespace_is_deleted_while_the_garbage_collector_orphans(policy: Policy | None) -> None:
+    plan = plan_cleanup(Ending(policy), deleted(finalizers=["orphan"]), CHILDREN)
     assert not [each for each in plan.delete if each.obj.namespace == "ns"]
 
 
-@pytest.mark.parametrize("deletion", Deletion)
-def test_the_garbage_collector_is_left_alone_if_all_children_are_inside_the_namespace(deletion: Deletion) -> None:
+@pytest.mark.parametrize("policy", POLICIES)
+def test_the_garbage_collector_is_left_alone_if_all_children_are_inside_the_namespace(policy: Policy | None) -> None:
     inside = [each for each in CHILDREN if each.obj.namespace == "ns"]
-    assert not any(plan_cleanup(Ending(deletion), DELETED, inside))
+    assert not any(plan_cleanup(Ending(policy), DELETED, inside))
 
 
 @pytest.mark.parametrize(
     ("owner", "ending", "waits", "deletes_others"),
     [
-        pytest.param(DELETED, Ending(CASCADE), True, False, id="a deletion waits, and deletes nothing meanwhile"),
-        pytest.param(DELETED, Ending(ORPHAN), False, False, id="an orphan causes no wait"),
+        pytest.param(DELETED, Ending("Cascade"), True, False, id="a deletion waits, and deletes nothing meanwhile"),
+        pytest.param(DELETED, Ending("Orphan"), False, False, id="an orphan causes no wait"),
         pytest.param(OWNER, Ending(has_opted_out=True), False, True, id="an opt-out leaves the paused child"),
     ],
 )
@@ -107,36 +106,9 @@ def test_a_paused_child_is_never_deleted(owner: Owner, ending: Ending, waits: bo
     assert (plan.paused, [*plan.delete]) == (paused.id if waits else None, [other] * deletes_others)
 
 
-@pytest.mark.parametrize(
-    ("seen", "witness", "has_opted_out", "expected"),
-    [
-        ("Cascade", "web", False, CASCADE),
-        ("Cascade", "web", True, CASCADE),
-        ("Cascade", "orphan", False, UNKNOWN),
-        ("Cascade", "orphan", True, UNKNOWN),
-        ("Orphan", "web", False, ORPHAN),
-        ("Orphan", "web", True, ORPHAN),
-        (None, "web", False, UNKNOWN),
-        (None, "web", True, UNCONTRADICTED),
-        (None, "orphan", True, UNKNOWN),
-    ],
-)
-def test_only_an_opt_out_can_stand_in_for_the_proof_of_a_cascade(
-    seen: Any, witness: str, has_opted_out: bool, expected: Deletion
-) -> None:
-    witnesses = [each.obj for each in CHILDREN if each.obj.name == witness]
-    assert Ending.of(DELETED, seen, lambda: witnesses, has_opted_out=has_opted_out) == Ending(expected, has_opted_out)
-
-
-@pytest.mark.parametrize("deletion", Deletion)
-def test_late_children_are_expected_only_if_we_would_have_to_delete_them(deletion: Deletion) -> None:
-    ending = Ending(deletion)
+@pytest.mark.parametrize("policy", POLICIES)
+def test_late_children_are_expected_only_if_we_would_have_to_delete_them(policy: Policy | None) -> None:
+    ending = Ending(policy)
     assert expects_late_children(ending, OWNER, has_unanswered_write=False)
     assert not expects_late_children(ending, DELETED, has_unanswered_write=False)
-    assert expects_late_children(ending, DELETED, has_unanswered_write=True) is (deletion not in (ORPHAN, UNKNOWN))
-
-
-def test_the_namespace_of_a_child_that_is_kept_in_doubt_is_kept_too() -> None:
-    children = [child(NAMESPACE, "other", prune=True), changed(child(STATEFUL_SET, "other/database"), DELETES_CLAIMS)]
-    plan = plan_cleanup(Ending(UNCONTRADICTED, has_opted_out=True), DELETED, children)
-    assert (plan.delete, len(plan.in_doubt)) == ([], 2)
+    assert expects_late_children(ending, DELETED, has_unanswered_write=True) is (policy == "Cascade")
