@@ -50,10 +50,12 @@ class Sample:
 # Tracking labels and annotations, digests, field managers and finalizers
 
 
-def test_stored_children_need_no_write():
+def test_stored_children_need_no_write_and_their_owner_gets_a_deletion_marker():
     sample = Sample("children")
     sample.reconcile()
-    assert [str(write) for write in sample.client.writes] == []
+    assert [(write.verb, write.kind) for write in sample.client.writes] == [("create", REVISION[1]), ("patch", "App")]
+    sample.reconcile()
+    assert not sample.client.writes
 
 
 def test_a_field_that_the_stored_field_manager_has_set_is_removed_with_the_manifest():
@@ -94,6 +96,27 @@ def test_a_stored_cleanup_waits_for_its_job_and_then_deletes_the_outside_child(n
     sample.reconcile()
     assert sample.names(ROLE) == []
     assert not any(app.finalizers for app in sample.client.stored(*APP))
+
+
+# The deletion marker
+
+
+def test_a_stored_marker_and_its_confirmation_need_no_write():
+    sample = Sample("marker", "deletion-marker")
+    sample.reconcile()
+    assert not sample.client.writes
+
+
+@pytest.mark.parametrize(("is_orphaned", "roles", "markers"), [(False, 0, 1), (True, 1, 0)])
+def test_a_stored_marker_shows_how_its_owner_was_deleted(is_orphaned, roles, markers, caplog):
+    """We delete only an orphaned marker, and leave any other to the garbage collector."""
+    sample = Sample("marker", "deletion-marker")
+    sample.delete(APP)
+    if is_orphaned:
+        sample.patch(REVISION, {"metadata": {"ownerReferences": None}})
+    sample.reconcile()
+    assert (sample.names(APP), len(sample.names(ROLE)), len(sample.names(REVISION))) == ([], roles, markers)
+    assert "ChildrenKept" not in caplog.text
 
 
 # The record of Secrets
