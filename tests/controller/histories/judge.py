@@ -107,9 +107,9 @@ class Judge:
             has_ended = any(replica.name == creator for replica in self.deployment.ended)
             if has_ended or network.finalized_by.get(owner, creator) != creator:
                 return True
-            if self._is_in_doubt(owner):  # the child may have landed after the warning about the kept children
+            if self._is_in_doubt(child):  # the child may have landed after the warning about the kept children
                 return True
-        if child.uid not in self.kept and self._is_in_doubt(owner) and self._has_warned(child):
+        if child.uid not in self.kept and self._is_in_doubt(child) and self._has_warned(child):
             self.kept.add(child.uid)
         return child.uid in self.kept
 
@@ -122,12 +122,16 @@ class Judge:
         is_late = child.uid in self.user.restored and (child.uid, child.resource_version) in network.changed_late
         return is_late and deleted is not None and int(child.resource_version) > int(deleted.resource_version)
 
-    def _is_in_doubt(self, owner: str) -> bool:
-        """Whether the operator had a reason not to know that the deletion of this App cascades."""
-        if (deleted := self.user.deletions.get(owner)) is None:
+    def _is_in_doubt(self, child: Object) -> bool:
+        """Whether the operator had a reason not to know that the deletion of this child's App cascades."""
+        if (deleted := self.user.deletions.get(owner := owner_uid(child))) is None:
             return False
-        # A child without its owner reference looks as if a second request had orphaned it.
-        return owner in self.user.tampered or not self.deployment.has_seen(deleted.resource_version)
+        # A child without its owner reference looks as if a request had orphaned it.
+        is_tampered, is_missed = owner in self.user.tampered, not self.deployment.has_seen(deleted.resource_version)
+        if _has_marker(deleted, child):
+            # A foreground deletion takes the marker along, which looks like a marker that was deleted by hand.
+            return is_tampered and is_missed and "foregroundDeletion" in deleted.finalizers
+        return is_tampered or is_missed
 
     def _has_warned(self, child: Object) -> bool:
         """Whether the log and an event name `child` as kept. A process that is killed may lose its last events."""
@@ -148,9 +152,16 @@ def _compare(child: Object, manifest: Json, app: Object) -> Iterator[str]:
         yield f"owner reference wrong: {describe(child)} of {describe(app)}"
     elif not references and not app.finalizers:
         yield f"finalizer missing: {describe(app)} has {describe(child)} in another namespace"
+    elif not references and not _has_marker(app, child):
+        yield f"marker missing: {describe(app)} has {describe(child)} in another namespace"
     for part in ("data", "spec"):
         if part in manifest and (stored := child.to_dict().get(part)) != manifest[part]:
             yield f"child wrong: {describe(child)} should have {manifest[part]}, but has {stored}"
+
+
+def _has_marker(app: Object, child: Object) -> bool:
+    """Whether `app` confirms a deletion marker of the reconciler that has written `child`."""
+    return app.annotations.get(f"marker.pysedna.io/{child.annotations.get(CONTROLLER_LABEL)}") == app.uid
 
 
 def _is_broken(part: Object | None) -> bool:
