@@ -2,7 +2,7 @@
 
 Such a Job may need any other child, and we cannot see which: a backup reaches its database through a Service. So
 nothing is pruned until the Job has succeeded. But a Job may also need some workloads gone, such as the clients of the
-database. If `finalize` passes a workload besides its Jobs, it has chosen which workloads stay, and the others go first.
+database. If `finalize` passes a workload that keeps running, it has chosen which ones stay, and the others go first.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def skipped(passed: Collection[Outcome], read: Container[ChildId]) -> ChildId | 
 
     :param read: the children that `finalize` has got from `Context.children`, and has passed back
     """
-    if own(passed) or _has_other_workload(passed):
+    if own(passed) or _other_workloads(passed):
         return None
     return next((job.id for job in _jobs(passed) if job.id not in read), None)
 
@@ -62,12 +62,18 @@ def hold(passed: Collection[Outcome], read: Container[ChildId]) -> Hold:
         return Hold.ALL
     if first_unready(own(passed)) is None:
         return Hold.NONE
-    return Hold.ALL_BUT_WORKLOADS if _has_other_workload(passed) else Hold.ALL
+    return Hold.ALL_BUT_WORKLOADS if any(map(_keeps_running, _other_workloads(passed))) else Hold.ALL
 
 
 def _jobs(passed: Collection[Outcome]) -> list[Outcome]:
     return [child for child in passed if child.id.group_kind == JOB]
 
 
-def _has_other_workload(passed: Collection[Outcome]) -> bool:
-    return any(runs_pods(child.id) and child.id.group_kind != JOB for child in passed)
+def _other_workloads(passed: Collection[Outcome]) -> list[Outcome]:
+    return [child for child in passed if runs_pods(child.id) and child.id.group_kind != JOB]
+
+
+def _keeps_running(workload: Outcome) -> bool:
+    """Return False for a workload that `finalize` passes only to stop it, which says nothing about the others."""
+    spec = (workload.stored.get("spec") if workload.stored else None) or {}
+    return spec.get("replicas") != 0 and not spec.get("suspend")

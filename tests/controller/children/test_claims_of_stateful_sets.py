@@ -4,7 +4,17 @@ import pytest
 
 from pysedna.controller import Owns
 from pysedna.testing import FakeClient
-from tests.controller.children.apps import APP, STATEFUL_SET, App, condition, definition, naming, workload
+from tests.controller.children.apps import (
+    APP,
+    SECRET,
+    STATEFUL_SET,
+    App,
+    child,
+    condition,
+    definition,
+    naming,
+    workload,
+)
 
 CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
 
@@ -44,6 +54,15 @@ def test_a_stateful_set_is_pruned_only_if_no_claim_goes_with_it(app, manifest, p
     assert bool(app.get(STATEFUL_SET)) == stays
     if not opts_out:
         assert bool(condition(app.get(), "ChildrenLeft")) == stays
+
+
+def test_a_stateful_set_that_stays_after_an_opt_out_keeps_what_its_pods_use_and_is_named(app, caplog):
+    manifest = database("Delete", container={"envFrom": [{"secretRef": {"name": "used"}}]})
+    reconcile = naming([manifest, child(SECRET, "used"), child(SECRET, "unused")])
+    app.reconcile(reconcile, STATEFUL_SET, SECRET, manages=lambda _: True)
+    app.reconcile(reconcile, STATEFUL_SET, SECRET, manages=lambda _: False)
+    assert [secret.name for secret in app.client.resource(SECRET).list()] == ["used"]
+    assert "StatefulSet default/a keeps running" in caplog.text
 
 
 def test_finalize_can_prune_a_stateful_set_whose_claims_go_with_the_deleted_owner(app):

@@ -178,6 +178,13 @@ def test_a_missing_child_keeps_a_copy_only_in_its_own_namespace(
     assert deleted == [old] * is_deleted
 
 
+@pytest.mark.parametrize(("error", "is_deleted"), [(ApiError("taken", status=409), True), (None, False)])
+def test_a_copy_waits_for_a_rollout_but_not_for_a_stage_with_an_error_elsewhere(error, is_deleted):
+    old, new, other = (child(SECRET, f"{namespace}/login-{namespace}") for namespace in ("old", "taken", "other"))
+    unwritten = [Outcome(new.id, new.owns, error=error)]
+    assert retention.deletable_now([old], unwritten, only_obstacles=True, existing=[other.id]) == [old] * is_deleted
+
+
 def test_an_old_child_that_stays_keeps_what_it_refers_to_directly_or_not() -> None:
     web = with_fields(child(DEPLOYMENT, "old/web"), spec={"serviceAccountName": "runner"})
     account = with_fields(child(("v1", "ServiceAccount"), "old/runner"), imagePullSecrets=[{"name": "pull"}])
