@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Literal, NoReturn, TypeVar, Unpack
 
 import click
 
+from pysedna.printable import TextFormatter, printable
+
 if TYPE_CHECKING:
     from informers import Client
     from informers.rest import ClientOptions
@@ -36,7 +38,7 @@ class Failure(click.ClickException):
         """Print `error: ...` to stderr; `file` is ignored."""
         from informers.redaction import redact
 
-        click.echo(f"error: {' '.join(redact(self.message).split())}", err=True)
+        click.echo(f"error: {printable(' '.join(redact(self.message).split()))}", err=True)
 
 
 def require_linux(what: str) -> None:
@@ -198,9 +200,9 @@ def set_up_logging(level: str, *, short: bool = False, as_json: bool = False) ->
         formatter = MsgspecFormatter("%(levelname)s %(name)s %(message)s", rename_fields=names, timestamp="time")
         stderr.setFormatter(formatter)
     elif short:
-        stderr.setFormatter(_TextFormatter("%(asctime)s %(levelname)-7s %(message)s", "%H:%M:%S"))
+        stderr.setFormatter(_TraceFormatter("%(asctime)s %(levelname)-7s %(message)s", "%H:%M:%S"))
     else:
-        stderr.setFormatter(_TextFormatter("%(asctime)s %(levelname)-7s %(name)s: %(message)s"))
+        stderr.setFormatter(_TraceFormatter("%(asctime)s %(levelname)-7s %(name)s: %(message)s"))
     logging.basicConfig(level=level.upper(), handlers=[stderr])
     for handler in logging.getLogger().handlers:
         handler.addFilter(redact_record)
@@ -215,7 +217,7 @@ def _add_trace_ids(record: logging.LogRecord) -> bool:
     return True
 
 
-class _TextFormatter(logging.Formatter):
+class _TraceFormatter(TextFormatter):
     def formatMessage(self, record: logging.LogRecord) -> str:  # noqa: N802 - overrides
         trace_id = getattr(record, "trace_id", None)
         return super().formatMessage(record) + (f" trace_id={trace_id}" if trace_id else "")

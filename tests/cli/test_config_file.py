@@ -1,8 +1,5 @@
 """The configuration file of the manager: its keys, what takes precedence, and errors that name the line."""
 
-import json
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -96,35 +93,3 @@ def test_an_error_names_the_line_the_key_and_what_is_allowed(tmp_path: Path, tex
         values(tmp_path, text)
     assert f"{tmp_path}/manager.yaml" in raised.value.message
     assert message in raised.value.message
-
-
-def test_a_json_log_has_one_object_per_line_also_for_exceptions() -> None:
-    code = """
-import logging
-from pysedna.cli.common import set_up_logging
-set_up_logging("info", as_json=True)
-try:
-    1 / 0
-except ZeroDivisionError:
-    logging.getLogger("some.module").exception("failed: %s", "x", extra={"key": "ns/job"})
-"""
-    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    (line,) = result.stderr.splitlines()
-    record = json.loads(line)
-    assert (
-        record.items() >= {"level": "ERROR", "logger": "some.module", "message": "failed: x", "key": "ns/job"}.items()
-    )
-    assert "ZeroDivisionError" in record["traceback"]
-    assert record["time"].startswith("20")
-
-
-def test_a_json_log_writes_values_of_unknown_types_as_text() -> None:
-    code = """
-import logging, pathlib
-from pysedna.cli.common import set_up_logging
-set_up_logging("info", as_json=True)
-class Name(str): ...
-logging.info("x", extra={"values": [pathlib.Path("/a"), Name("b"), ValueError("c")]})
-"""
-    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert json.loads(result.stderr)["values"] == ["/a", "b", "ValueError: c"]

@@ -16,6 +16,7 @@ from rich.console import Console
 
 from informers import Client, InformersError
 from informers.kinds import POD
+from pysedna.printable import TextFormatter
 from pysedna.sedna.api.crds import crds
 from pysedna.sedna.demo import learning, rollout
 from pysedna.sedna.demo.edge_node import EdgeNode
@@ -176,7 +177,7 @@ def _local_cluster(options: DemoOptions, stack: contextlib.ExitStack, directory:
 def _logs_to(path: Path) -> Iterator[None]:
     # Log messages of the embedded cluster must not disturb the live view.
     handler = logging.FileHandler(path, encoding="utf-8")
-    handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)-7s %(name)s: %(message)s"))
+    handler.setFormatter(TextFormatter("%(asctime)s %(levelname)-7s %(name)s: %(message)s"))
     root = logging.getLogger()
     root.addHandler(handler)
     try:
