@@ -6,6 +6,7 @@ import logging
 import re
 import threading
 import traceback
+from typing import NamedTuple
 
 from cachetools import FIFOCache, TTLCache
 
@@ -23,6 +24,14 @@ _FAILURES = 10_000  # a controller remembers the last failure of at most this ma
 _REMINDER_SECONDS = 600.0  # time until the same failure is logged again
 
 
+class _Failure(NamedTuple):
+    """The last failure of a key. A later failure of the controller has a higher `number`."""
+
+    number: int
+    message: str
+    is_terminal: bool
+
+
 class FailureLog:
     """Logs failed reconciles. Thread-safe.
 
@@ -37,12 +46,18 @@ class FailureLog:
         self._lock = threading.Lock()
         self._tracebacks = TracebackLog()
         self._logged: TTLCache[ObjectKey, str] = TTLCache(_FAILURES, _REMINDER_SECONDS, clock.now)
-        self._failing: FIFOCache[ObjectKey, bool] = FIFOCache(_FAILURES)
+        self._failing: FIFOCache[ObjectKey, _Failure] = FIFOCache(_FAILURES)
 
     def failing(self) -> dict[ObjectKey, bool]:
         """Return the keys whose last reconcile has failed, each with whether the error was a `TerminalError`."""
         with self._lock:
-            return dict(self._failing)
+            return {key: failure.is_terminal for key, failure in self._failing.items()}
+
+    def unresolved(self) -> str:
+        """Return the key and the message of the latest failure whose key still fails, or "" if no key fails."""
+        with self._lock:
+            latest = max(self._failing.items(), key=lambda item: item[1].number, default=None)
+        return "" if latest is None else f"{latest[0]}: {latest[1].message}"
 
     def report(self, key: ObjectKey, attempt: Attempt, error: Exception, decision: Decision) -> None:
         """Log what a reconcile has raised."""
@@ -53,7 +68,7 @@ class FailureLog:
         message = attempt.seen_secrets.redact(describe_exception(error))
         with self._lock:
             self.count += 1
-            self.last_error, self._failing[key] = message, decision.terminal
+            self.last_error, self._failing[key] = message, _Failure(self.count, message, decision.terminal)
             fingerprint = _VARYING.sub("", message)
             if not (repeated := self._logged.get(key) == fingerprint):
                 self._logged[key] = fingerprint

@@ -5,14 +5,14 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from importlib.metadata import version
 from urllib.parse import urlsplit
 
 from msgspec.structs import replace
 
-from informers import Client, InformersError, InformerStatus, Object, SharedInformerFactory, SyncError
+from informers import Client, InformersError, InformerStatus, Object, ObjectKey, SharedInformerFactory, SyncError
 from informers.objects import rfc3339
 from pysedna.controller import EventRecord, Manager
 from pysedna.sedna.api.common import DATASET, MODEL
@@ -93,7 +93,7 @@ class ManagerView:
             self._nodes.stop()
 
     def snapshot(self) -> Snapshot:
-        """Return a snapshot of the current state."""
+        """Return a snapshot of the current state. May raise InformerStopped once the manager is stopping."""
         with self._lock:
             self._called = time.monotonic()
             nodes = self._nodes.list() if self._is_running else []
@@ -111,9 +111,11 @@ class ManagerView:
                 nodes=tuple(
                     sorted((node_of(node, links.get(node.name)) for node in nodes), key=lambda node: node.name)
                 ),
-                events=events_of(self._manager.recent_events(), {job.id for job in jobs}),
+                events=events_of(self._manager.recent_events(), {f"{job.kind}/{job.key}": job.uid for job, _ in pairs}),
                 controllers=tuple(
-                    self._samples.load(controller.kind[1], controller.status())
+                    self._samples.load(
+                        controller.kind[1], controller.status(), controller.processor.failures.unresolved()
+                    )
                     for controller in self._manager.controllers()
                 ),
                 manager=ThisManager(self._manager.identity, version("pysedna")),
@@ -207,11 +209,11 @@ def server_of(caches: Sequence[InformerStatus], samples: Samples, now: float) ->
     return Server(not down, since, clean(message), all(cache.synced for cache in caches), tuple(unreadable))
 
 
-def events_of(occurrences: Sequence[tuple[float, EventRecord]], jobs: Container[str]) -> tuple[Event, ...]:
+def events_of(occurrences: Sequence[tuple[float, EventRecord]], jobs: Mapping[str, str]) -> tuple[Event, ...]:
     """Return the events that the controllers recorded, newest first. Identical events are listed once, with a count.
 
-    :param jobs: the ids of the existing jobs. If an event is about any other object, the object's kind and name are
-        prepended to the message.
+    :param jobs: the UIDs of the existing jobs, by id. If an event is about any other object, such as an earlier job of
+        the same name, the object's kind, namespace and name are prepended to the message.
     """
     found: dict[EventRecord, Event] = {}
     for at, what in reversed(occurrences):
@@ -220,9 +222,11 @@ def events_of(occurrences: Sequence[tuple[float, EventRecord]], jobs: Container[
             found[what] = replace(old, count=old.count + 1)
             continue
         about = dict(what.involved)
-        job = f"{about['kind']}/{about.get('namespace', '')}/{about['name']}"
-        is_known = job in jobs
-        message = what.message if is_known else f"{about['kind']} {about['name']}: {what.message}"
+        key = ObjectKey(about.get("namespace", ""), about["name"])
+        job = f"{about['kind']}/{key}"
+        is_known = job in jobs and jobs[job] == about.get("uid")
+        subject = f"{'An earlier ' if job in jobs else ''}{about['kind']} {key}"
+        message = what.message if is_known else f"{subject}: {what.message}"
         found[what] = Event(rfc3339(at), what.type, what.reason, job if is_known else "", clean(message))
     return tuple(found.values())
 

@@ -41,8 +41,8 @@ class Samples:
         past = self._controllers.setdefault(status.name, deque([_Sample()] * KEPT, maxlen=KEPT))
         past.append(_Sample(status.queue.ready, status.runs, status.failures, status.seconds))
 
-    def load(self, kind: str, status: ControllerStatus) -> ControllerLoad:
-        """Return how busy a controller has been since the oldest sample."""
+    def load(self, kind: str, status: ControllerStatus, error: str = "") -> ControllerLoad:
+        """Return how busy a controller has been since the oldest sample. `error` is its latest unresolved error."""
         past = self._controllers.get(status.name) or deque([_Sample()])
         runs = status.runs - past[0].runs
         return ControllerLoad(
@@ -51,7 +51,7 @@ class Samples:
             oldest=float(round(status.queue.oldest_age)),
             run=round((status.seconds - past[0].seconds) / runs, 3) if runs else 0.0,
             retries=status.failures - past[0].failures,
-            last_error=clean(status.last_error),
+            last_error=clean(error),
             history=tuple(sample.waiting for sample in past),
         )
 

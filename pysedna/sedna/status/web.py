@@ -22,6 +22,7 @@ from importlib.resources import files
 from string import Template
 from urllib.parse import urlsplit
 
+from informers import InformerStopped
 from pysedna.controller import Response
 from pysedna.sedna.status.diagnose import diagnose
 from pysedna.sedna.status.snapshot import Snapshot, to_json
@@ -68,7 +69,10 @@ class StatusPage:
             return _FOREIGN
         with self._lock:
             if time.monotonic() - self._built_at >= MAX_AGE:
-                self._renew()
+                try:
+                    self._renew()
+                except InformerStopped:  # the HTTP server outlives the caches, so that probes are answered to the end
+                    return _STOPPING
             plain, zipped, tag = self._state, self._zipped, self._tag
         found = {**_HEADERS, "ETag": tag, "Vary": "Accept-Encoding"}
         if headers.get("If-None-Match") == tag:
@@ -86,6 +90,7 @@ class StatusPage:
         self._built_at = time.monotonic()
 
 
+_STOPPING = Response(503, b"The manager is stopping.\n", headers=_HEADERS)
 _FOREIGN = Response(403, b"Open this page by its IP address or as localhost.\n")
 
 

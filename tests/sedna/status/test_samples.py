@@ -61,14 +61,21 @@ def test_the_link_status_of_an_edge_node_has_a_start_time_and_is_dropped_with_th
     assert samples.links({"e": NodeStatus(False, 2)}, 9.0)["e"].since == rfc3339(9)
 
 
-def test_events_are_listed_once_with_a_count_and_the_newest_first() -> None:
-    def said(name: str, message: str) -> EventRecord:
-        return EventRecord("c", (("kind", "Job"), ("name", name), ("namespace", "ns")), "Normal", "Said", message)
+def said(name: str, message: str, uid: str = "1") -> EventRecord:
+    involved = ("kind", "Job"), ("name", name), ("namespace", "ns"), ("uid", uid)
+    return EventRecord("c", involved, "Normal", "Said", message)
 
+
+def test_a_job_that_was_created_again_does_not_inherit_events() -> None:
+    events = events_of([(1.0, said("a", "x", uid="1")), (2.0, said("a", "x", uid="2"))], {"Job/ns/a": "2"})
+    assert [(event.job, event.message) for event in events] == [("Job/ns/a", "x"), ("", "An earlier Job ns/a: x")]
+
+
+def test_events_are_listed_once_with_a_count_and_the_newest_first() -> None:
     happened = [(1.0, said("a", "x")), (2.0, said("gone", "y")), (3.0, said("a", "x"))]
-    first, second = events_of(happened, {"Job/ns/a"})
+    first, second = events_of(happened, {"Job/ns/a": "1"})
     assert (first.time, first.job, first.message, first.count) == (rfc3339(3), "Job/ns/a", "x", 2)
-    assert (second.job, second.message) == ("", "Job gone: y")
+    assert (second.job, second.message) == ("", "Job ns/gone: y")
 
 
 def test_nodes_are_watched_from_the_first_reading_until_the_stop(living_threads: Callable[[], list[str]]) -> None:

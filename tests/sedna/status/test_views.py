@@ -6,13 +6,15 @@ import json
 import time
 import urllib.request
 from collections.abc import Callable, Iterator
+from email.message import Message
+from functools import partial
 from typing import Any
 
 import pytest
 
-from informers import Client
+from informers import Client, ObjectKey
 from pysedna.cli import cli
-from pysedna.controller import Manager
+from pysedna.controller import Manager, TerminalError
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge.claims import NodeStatus
 from pysedna.sedna.jobs import federated_learning, reid
@@ -189,3 +191,39 @@ def test_missing_kinds_and_an_outage_are_named_while_the_manager_waits(
     cluster.stop()
     eventually(lambda: titles(state())[:1] == ["The API server does not respond"])
     eventually(lambda: "refused" in state()["api"]["message"])
+
+
+def test_the_error_of_a_controller_goes_with_its_job() -> None:
+    def fail(key: ObjectKey, context: object) -> None:
+        if key.name in existing:
+            raise TerminalError(f"{key.name} is broken")
+
+    def shows(error: str) -> bool:
+        return view.snapshot().controllers[0].last_error == error
+
+    client: Any = FakeClient(kinds=crds())
+    jobs, existing = client.resource("sedna.io/v1alpha1", "FederatedLearningJob"), {"a", "b"}
+    manager = Manager(client, name="gm", http=None)
+    manager.controller("jobs", ("sedna.io/v1alpha1", "FederatedLearningJob"), fail)
+    view = ManagerView(manager, namespaces=(), links=None)
+    with RunningManager(manager):
+        for name in "ab":
+            jobs.create({**JOB, "metadata": {"name": name, "namespace": "default"}})
+            eventually(partial(shows, f"default/{name}: TerminalError: {name} is broken"))
+        for name, error in (("b", "default/a: TerminalError: a is broken"), ("a", "")):
+            existing.remove(name)
+            jobs.delete(f"default/{name}")
+            eventually(partial(shows, error))
+
+
+def test_a_request_during_the_shutdown_is_told_so() -> None:
+    client: Any = FakeClient(kinds=crds())
+    manager = Manager(client, name="gm", http=None)
+    federated_learning.setup(manager)
+    add_model_controller(manager, None)
+    view, headers = ManagerView(manager, namespaces=(), links=None), Message()
+    headers["Host"] = "localhost"
+    with RunningManager(manager):
+        eventually(lambda: view.snapshot().api.synced)
+    answer = web.StatusPage(view.snapshot).state(headers)
+    assert (answer.status, answer.body) == (503, b"The manager is stopping.\n")
