@@ -62,6 +62,8 @@ def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
         return list(_end_findings(job, now))
     if job.paused:  # the conditions of a paused job are not updated, so only its pods are examined
         return [_pause(job), *(finding for worker in job.workers for finding in _worker(job, worker, nodes, now))]
+    if job.state == "suspended":
+        return []
     found = [
         finding for condition in job.conditions if condition.type in _PROBLEMS for finding in _condition(job, condition)
     ]

@@ -18,7 +18,7 @@ from pysedna.sedna.jobs.rollouts.records import REVISION
 from pysedna.sedna.status.causes import causes, lost_node
 from pysedna.sedna.status.overdue import overdue
 from pysedna.sedna.status.rollouts import rollout_findings, without_symptoms
-from pysedna.sedna.status.snapshot import ENDED, ControllerLoad, Finding, Link, Server, Snapshot
+from pysedna.sedna.status.snapshot import AT_REST, ControllerLoad, Finding, Link, Server, Snapshot
 
 LEADERLESS = 30.0  # seconds after which a missing leader is reported; a normal change of leaders takes less time
 # Seconds for which a node must be not ready or disconnected before the node is reported as a problem. The node is
@@ -140,7 +140,7 @@ def _datasets(snapshot: Snapshot) -> Iterator[Finding]:
 
     Any other problem with a Dataset keeps its jobs from starting, and is reported in the findings of those jobs.
     """
-    unfinished = {job.id for job in snapshot.jobs if job.state not in ENDED}
+    active = {job.id for job in snapshot.jobs if job.state not in AT_REST}
     for dataset in snapshot.datasets:
         if dataset.ready.reason == NO_SAMPLES:
             title = f"Dataset {dataset.name} in {dataset.namespace} has no samples"
@@ -151,13 +151,13 @@ def _datasets(snapshot: Snapshot) -> Iterator[Finding]:
         else:
             continue
         command = ("kubectl", "describe", "dataset", dataset.name, "-n", dataset.namespace)
-        jobs = tuple(job for job in dataset.jobs if job in unfinished)
+        jobs = tuple(job for job in dataset.jobs if job in active)
         yield Finding(title, title, dataset.ready.message, advice, command, dataset.ready.since, jobs=jobs)
 
 
 def _nodes(snapshot: Snapshot, now: float) -> Iterator[Finding]:
     """Yield findings for nodes that are not ready or are disconnected, even if no workers run on them."""
-    jobs = [job for job in snapshot.jobs if job.state not in ENDED]
+    jobs = [job for job in snapshot.jobs if job.state not in AT_REST]
     listed = [job.disconnected for job in jobs] + [dataset.disconnected for dataset in snapshot.datasets]
     cut = {name: Link(False, since) for nodes in listed for name, since in nodes.items()}
     for node in snapshot.nodes:
@@ -188,7 +188,7 @@ def _connection_findings(snapshot: Snapshot, links: Mapping[str, Link]) -> Findi
     jobs = tuple(
         job.id
         for job in snapshot.jobs
-        if job.state not in ENDED and links.keys() & {*job.disconnected, *(worker.node for worker in job.workers)}
+        if job.state not in AT_REST and links.keys() & {*job.disconnected, *(worker.node for worker in job.workers)}
     )
     since = min(link.since for link in links.values())
     return Finding("local controllers", title, message, advice, command, since, names if len(links) == 1 else "", jobs)

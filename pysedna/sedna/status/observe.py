@@ -38,6 +38,7 @@ from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.lifecycle import WAITS
 from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.jobs.reconcile.service_status import STILL_SERVES
+from pysedna.sedna.status.crash_loops import CRASHING, first_crash
 from pysedna.sedna.status.snapshot import (
     TERMINATING,
     Condition,
@@ -55,7 +56,7 @@ from pysedna.sedna.status.snapshot import (
 
 LIMIT = 1000
 EDGE = "node-role.kubernetes.io/edge"
-CRASHING = 600.0  # seconds that a container has to run before the kubelet resets its crash backoff
+SUSPENDED = "Suspended"  # the type of a condition, and also the reason with which a job with a parallelism of 0 waits
 ENDS: Mapping[str, State] = {"Succeeded": "succeeded", "Failed": "failed"}
 ROLES = {
     "aggregation": "aggregator",
@@ -277,11 +278,17 @@ def _state(status: Mapping[str, Any], conditions: Sequence[Condition], created: 
             None,
         )
         return ended, end.since if end else created
-    running = next((condition for condition in reversed(conditions) if condition.type in ("Running", "Training")), None)
-    if running is None:
-        return "starting", created
-    serves = running.status == "True" or STILL_SERVES in running.message
-    return "running" if serves else "starting", running.since or created
+    absent = Condition("", "False")
+    running, suspended = (
+        next((condition for condition in reversed(conditions) if condition.type in types), absent)
+        for types in (("Running", "Training"), (SUSPENDED,))
+    )
+    if suspended.status == "True":
+        return "suspended", suspended.since or created
+    since = max(running.since, suspended.since) or created  # a job that was resumed starts anew
+    if running.reason == SUSPENDED:
+        return "suspended", since
+    return "running" if running.status == "True" or STILL_SERVES in running.message else "starting", since
 
 
 def _round(obj: Object, conditions: Sequence[Mapping[str, Any]]) -> Round:
@@ -395,7 +402,7 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> WorkerPod
         pod=pod.name,
         node=node_name(pod),
         state=state,
-        since=_since(pod),
+        since=rfc3339(_since(pod, bad if state == "trouble" and _last_exit(bad) else {}, now)),
         restarts=restarts(pod),
         reason=reason,
         message=clean(message),
@@ -449,11 +456,17 @@ def _last_exit(container: Mapping[str, Any]) -> str:
     return f"code {ended['exitCode']}{why}" if ended.get("exitCode") else ""
 
 
-def _since(pod: Object) -> str:
-    """Return when a pod's Ready condition last changed, or the pod's creation time if it has no such condition."""
-    ready = _find(pod, "Ready") or {}
-    since = unix_time(ready.get("lastTransitionTime"), None)
-    return str(pod.creation_timestamp or "") if since is None else rfc3339(_cluster_time(pod, since))
+def _since(pod: Object, crashing: Mapping[str, Any], now: float) -> float:
+    """Return when a pod was deleted, began to crash, last became ready or unready, or else was created.
+
+    :param crashing: the status of the container that keeps crashing, if there is one.
+    """
+    if pod.deletion_timestamp is not None:  # this timestamp is the end of the grace period
+        return unix_time(pod.deletion_timestamp, now) - int(pod.metadata.get("deletionGracePeriodSeconds") or 0)
+    created = unix_time(pod.creation_timestamp, now)
+    changed = unix_time((_find(pod, "Ready") or {}).get("lastTransitionTime"), None)
+    times = [_cluster_time(pod, time) for time in (changed, first_crash(crashing)) if time is not None]
+    return max(created, min(times, default=created))
 
 
 def _cluster_time(pod: Object, node_time: float) -> float:
@@ -484,10 +497,26 @@ class JobRows:
         for job, pods in pairs:
             versions = (job.resource_version, *(f"{pod.uid} {pod.resource_version}" for pod in pods))
             old = self._rows.get(job.uid)
-            is_true = old is not None and old[0] == versions and _is_settled(old[1])
-            rows[job.uid] = old if old is not None and is_true else (versions, job_of(job, pods, warnings, now))
+            if old is not None and old[0] == versions and _is_settled(old[1]):
+                rows[job.uid] = old
+            else:
+                row = job_of(job, pods, warnings, now)
+                rows[job.uid] = versions, row if old is None else _with_known_crashes(row, old[1])
         self._rows = rows
         return tuple(sorted((row for _, row in rows.values()), key=lambda row: row.id))
+
+
+def _with_known_crashes(job: Job, before: Job) -> Job:
+    """Return a job whose crash loops keep the start that they had `before`, because each estimate differs a little."""
+    began = {(each.pod, each.container): each.since for each in before.workers if each.state == "trouble"}
+    restarts_before = {each.pod: each.restarts for each in before.workers}
+
+    def dated(worker: WorkerPod) -> WorkerPod:
+        # A pod that was created again under the same name counts its restarts from 0.
+        goes_on = worker.state == "trouble" and 0 < restarts_before.get(worker.pod, 0) <= worker.restarts
+        return replace(worker, since=began.get((worker.pod, worker.container), worker.since)) if goes_on else worker
+
+    return replace(job, workers=tuple(map(dated, job.workers)))
 
 
 def _is_settled(job: Job) -> bool:

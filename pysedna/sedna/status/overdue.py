@@ -1,9 +1,9 @@
 """Finds jobs and pods that have stayed in one state for too long, whatever the cause. Does no I/O.
 
 Each state of a job or pod has a time limit for reaching the next state. A `Wait` represents such a limit. There is no
-limit for a running worker, or for a job that is waiting for its training trigger to be met. Because of these
-limits, a stuck job is reported even if the module `causes` does not recognize the problem. The report then contains the
-known facts and advice on where to look.
+limit for a running worker, for a suspended job, or for a job that is waiting for its training trigger to be met.
+Because of these limits, a stuck job is reported even if the module `causes` does not recognize the problem. The report
+then contains the known facts and advice on where to look.
 """
 
 from __future__ import annotations
@@ -92,6 +92,8 @@ def _waits(snapshot: Snapshot) -> Iterator[Wait]:
             yield _for_deletion(job, max(job.deleted, stopped))
         elif job.state not in ENDED and not job.paused:
             yield from _for_manager(job)
+            if job.state == "suspended":
+                continue
             yield from _for_pods_to_start(job, nodes)
             yield from _for_downloads(job, nodes)
             if job.round is None:

@@ -15,9 +15,10 @@ import msgspec
 from pysedna.sedna.api.learning import TrainTrigger
 from pysedna.sedna.jobs.rollouts import progress, records
 
-State = Literal["starting", "running", "succeeded", "failed"]
+State = Literal["starting", "running", "suspended", "succeeded", "failed"]
 WorkerState = Literal["starting", "running", "trouble", "succeeded", "failed"]
 ENDED = ("succeeded", "failed")
+AT_REST = ("suspended", *ENDED)  # the states in which a job needs no workers
 TERMINATING = "Terminating"  # the value of `WorkerPod.reason` while the worker's pod is being deleted
 
 
@@ -40,7 +41,7 @@ class WorkerPod(_Value, frozen=True):
 
     `role` is a human-readable name that is unique within the job. `reason` and `message` say what keeps the worker from
     running. `container` and `image` identify the container that has the problem. `type` is the worker type from the
-    pod's labels.
+    pod's labels. `since` is when the pod entered its state; for a pod that keeps crashing, when the crashes began.
     """
 
     role: str
@@ -184,7 +185,7 @@ class Halt(_Value, frozen=True):
 class Rollout(_Value, frozen=True):
     """How far the current version of a Model has come. See `jobs.rollouts.progress.Progress` for the groups of sites.
 
-    :param since: when the rollout was halted, or else when it was started or resumed.
+    :param since: when the rollout entered its phase: when it was started or resumed, was halted, or was completed.
     :param left_out: the names of the sites that the rollout does not wait for, by a word such as "offline".
     :param skip: the command that skips the site of the halt, or else the first site in `stuck` or `unready`.
     :param unready: the updated sites that are not ready, if the rollout has to wait for them.
@@ -277,6 +278,7 @@ class ControllerLoad(_Value, frozen=True):
     :param oldest: how long the oldest job in the queue has waited.
     :param run: the mean duration of a reconcile over the last five minutes.
     :param retries: the number of failed reconciles in the last five minutes.
+    :param last_error: the latest error of a job that still exists, and whose last reconcile has failed.
     :param history: the length of the queue over the last five minutes, sampled every five seconds.
     """
 

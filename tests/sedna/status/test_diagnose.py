@@ -330,3 +330,23 @@ def test_a_paused_job_is_reported_as_that_and_not_as_overdue() -> None:
     data["metadata"]["annotations"] = {"pysedna.io/paused": "true"}
     finding = only(diagnose(snapshot(seen(Object.from_dict(data))), NOW + 3600))
     assert (finding.title, finding.command[-1]) == ("defects is paused", "pysedna.io/paused-")
+
+
+@pytest.mark.parametrize(
+    "conditions",
+    [
+        [condition("Suspended", age=9000)],
+        [condition("Running", "False", age=9999), condition("Pending", message="x"), condition("Suspended", age=9000)],
+        [condition("Running", "False", age=9000, reason="Suspended")],  # parallelism is 0
+    ],
+)
+def test_a_suspended_job_is_neither_a_problem_nor_overdue(conditions: list[dict[str, Any]]) -> None:
+    suspended = seen(job("defects", *conditions, age=99999))
+    assert (suspended.state, suspended.since) == ("suspended", ago(9000))
+    assert diagnose(snapshot(suspended), NOW) == []
+
+
+@pytest.mark.parametrize(("age", "titles"), [(5, []), (900, ["defects has not started yet"])])
+def test_the_time_to_start_begins_when_a_job_is_resumed(age: int, titles: list[str]) -> None:
+    resumed = job("defects", condition("Running", "False", age=9000), condition("Suspended", "False", age=age))
+    assert [finding.title for finding in diagnose(snapshot(seen(resumed)), NOW)] == titles
