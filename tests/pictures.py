@@ -91,7 +91,7 @@ def status_page() -> None:
 def screenshot(url: str, path: Path) -> None:
     with tempfile.TemporaryDirectory() as profile:
         options = ["--headless", "--no-sandbox", "--hide-scrollbars", "--disable-lcd-text", "--log-level=3"]
-        window = ["--window-size=900,565", "--force-device-scale-factor=1.25", "--virtual-time-budget=8000"]
+        window = ["--window-size=900,800", "--force-device-scale-factor=1.25", "--virtual-time-budget=8000"]
         command = ["chromium", *options, *window, f"--user-data-dir={profile}", f"--screenshot={path}", url]
         subprocess.run(command, check=True, timeout=120)
 

@@ -36,7 +36,8 @@ def _headline(snapshot: Snapshot, findings: Sequence[Finding]) -> str:
     if bad:
         return f"{bad} of {_count(len(jobs), 'job')} {'needs' if bad == 1 else 'need'} attention."
     if not findings:
-        return f"Nothing is wrong. {tally if jobs else 'There are no jobs'}."
+        verdict = "No job needs attention" if states["failed"] else "Nothing is wrong"
+        return f"{verdict}. {tally if jobs else 'There are no jobs'}."
     return f"{_count(len(findings), 'problem')}{f', but no job is affected. {tally}' if jobs else ''}."
 
 

@@ -5,11 +5,15 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Callable, Iterator
+from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
+from informers import InformerStopped
+from informers.objects import rfc3339
 from pysedna.sedna.status import web
-from pysedna.sedna.status.snapshot import Snapshot
+from pysedna.sedna.status.snapshot import Condition, Event, Job, Snapshot
 from tests.sedna.status import snapshots
 from tests.sedna.status.fleets import Fleet
 from tests.support.browser import Browser
@@ -20,11 +24,12 @@ class Page:
 
     def __init__(self, browser: Browser) -> None:
         self.browser, self.snapshot = browser, snapshots.plant(10)
-        self.server = snapshots.serve(lambda: self.snapshot)
+        self.read: Callable[[], Snapshot] = lambda: self.snapshot
+        self.server = snapshots.serve(lambda: self.read())
 
-    def open(self, snapshot: Snapshot, *, width: int = 1280) -> None:
+    def open(self, snapshot: Snapshot, *, width: int = 1280, height: int = 900) -> None:
         self.snapshot = snapshot
-        self.browser.open(f"http://{self.server.address}/", width=width)
+        self.browser.open(f"http://{self.server.address}/", width=width, height=height)
         self.refresh()
 
     def refresh(self) -> None:
@@ -36,6 +41,10 @@ class Page:
         found = f"[...document.querySelectorAll({json.dumps(selector)})]"
         texts: list[str] = self.browser.run(f"{found}.filter(one => one.checkVisibility()).map(one => one.textContent)")
         return texts
+
+    def search(self, words: str) -> None:
+        self.browser.run("$('q').focus()")
+        self.browser.call("Input.insertText", text=words)
 
     def title(self) -> str:
         return self.texts("h1")[0]
@@ -95,8 +104,7 @@ def test_hundreds_of_jobs_can_be_searched_and_the_address_keeps_the_search(page:
     assert len(page.texts("#list .job")) == 300
     assert page.texts("#problems h3")[0] == "Node paint-03 is not ready"
     assert page.texts("#problems .affects")[0].endswith("and 5 more")
-    page.browser.run("$('q').focus()")
-    page.browser.call("Input.insertText", text="yard gate")
+    page.search("yard gate")
     found = page.texts("#list .name")
     assert 0 < len(found) < 40
     assert all(name.startswith("gate-plates") for name in found)
@@ -169,3 +177,91 @@ def test_unchanged_parts_are_not_redrawn(page: Page) -> None:
     )
     page.browser.run("take(state), render()")
     assert page.browser.run("seen.takeRecords().map(record => record.target.textContent)") == []
+
+
+def job_with(key: str, type: str, message: str = "", *, age: float = 60, **fields: Any) -> Job:
+    """Return a service NAMESPACE/NAME that has had one true condition for `age` seconds."""
+    (namespace, name), since = key.split("/"), rfc3339(time.time() - age)
+    job = Job(snapshots.JI, namespace, name, since, "starting", since, (Condition(type, "True", since, "", message),))
+    return replace(job, **fields)
+
+
+def calm_with(*jobs: Job, **fields: Any) -> Snapshot:
+    calm = snapshots.plant(10, calm=True)
+    return replace(calm, jobs=(*calm.jobs, *jobs), **fields)
+
+
+def test_a_problem_links_to_the_jobs_that_it_affects_now(page: Page) -> None:
+    first, second = (job_with(key, "Pending", 'Model "helmet-net" not found') for key in ("ns/helmet", "ns/gate"))
+    page.open(calm_with(first))
+    for jobs, links in (([first, second], ["ns/helmet", "ns/gate"]), ([second], ["ns/gate"])):
+        page.snapshot = calm_with(*jobs)
+        page.refresh()
+        assert page.texts("#problems a") == links
+
+
+def test_jobs_of_one_name_are_told_apart_by_their_namespaces(page: Page) -> None:
+    twins = [job_with(key, "Pending", 'admission webhook "w" denied the request') for key in ("a/gate", "b/gate")]
+    page.open(calm_with(*twins, events=tuple(Event(job.since, "Normal", "Said", job.id, "x") for job in twins)))
+    assert page.texts("#problems .affects a") == page.texts("#events a") == ["a/gate", "b/gate"]
+
+
+def test_a_job_that_has_just_failed_is_found_by_both_of_its_filters(page: Page) -> None:
+    page.open(calm_with(job_with("ns/broken", "Failed", state="failed")))
+    assert page.title() == "1 of 11 jobs needs attention"
+    for button in ("1 needs attention", "1 failed"):
+        page.browser.click(button)
+        assert page.texts("#list .name") == ["broken"]
+
+
+def test_a_job_that_failed_long_ago_is_not_called_healthy(page: Page) -> None:
+    page.open(calm_with(job_with("ns/broken", "Failed", state="failed", age=3 * 86400)))
+    assert page.texts("#verdict h1, #verdict p") == ["No job needs attention", "9 running, 1 finished, 1 failed."]
+
+
+def test_a_suspended_job_is_shown_as_suspended(page: Page) -> None:
+    page.open(calm_with(job_with("ns/later", "Suspended", state="suspended", age=7200)))
+    assert page.title() == "All 11 jobs are healthy"
+    page.browser.click("1 suspended")
+    assert page.texts("#list .name, #list time") == ["later", "suspended for 2 h"]
+
+
+@pytest.mark.parametrize(
+    ("words", "names", "problems"),
+    [
+        ("bubble-net-v3", ["weld-seams-0", "gate-plates-9"], 2),
+        ("bearing-noise-1-trainer-0", ["bearing-noise-1"], 1),
+        ("OOMKilled", ["bearing-noise-1"], 1),
+        ("JointInferenceService", ["surface-defects-8", "surface-defects-2", "mask-check-5"], 0),
+        ("foundry/surface-defects-2", ["surface-defects-2"], 0),
+        ("jointinferenceservice/mask-check-5", ["mask-check-5"], 0),
+    ],
+)
+def test_the_search_finds_what_the_page_shows(page: Page, words: str, names: list[str], problems: int) -> None:
+    page.open(snapshots.plant(10))
+    page.search(words)
+    assert (page.texts("#list .name"), len(page.texts("#problems li"))) == (names, problems)
+
+
+def test_the_page_reports_that_its_first_request_fails_and_recovers(page: Page) -> None:
+    def stopping() -> Snapshot:
+        raise InformerStopped("stopped")
+
+    page.read = stopping
+    page.open(snapshots.plant(10))
+    assert page.title() == "The manager does not respond"
+    assert "HTTP status 503" in page.texts("#verdict p")[0]
+    page.read = lambda: page.snapshot
+    page.refresh()
+    assert page.title() == "3 of 10 jobs need attention"
+    page.browser.problems.clear()  # the browser reports the failed request
+
+
+def test_complete_rollouts_leave_the_jobs_on_the_first_screen(page: Page) -> None:
+    (complete,) = Fleet(2, time.time()).update("site-0", "site-1").snapshot().rollouts
+    rollouts = tuple(replace(complete, model=f"net-{number}") for number in range(12))
+    page.open(replace(snapshots.plant(50), rollouts=rollouts), width=1280, height=800)
+    assert page.browser.run("document.querySelector('#list .job').getBoundingClientRect().bottom") < 800
+    assert len(page.texts(".rollout")) == 10
+    page.search("ns/net-11")
+    assert page.texts(".rollout b") == ["net-11"]

@@ -57,3 +57,9 @@ def test_names_cannot_control_the_terminal() -> None:
 )
 def test_a_duration_has_one_unit(seconds: float, shown: str) -> None:
     assert duration(seconds) == shown
+
+
+def test_the_headline_does_not_deny_an_old_failure() -> None:
+    calm = snapshots.plant(10, calm=True)
+    failed = replace(calm.jobs[0], state="failed")
+    assert text(replace(calm, jobs=(failed,))) == "No job needs attention. 1 job: 1 failed."

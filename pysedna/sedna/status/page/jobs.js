@@ -2,13 +2,13 @@
 // All jobs: rows with details while there are few, otherwise an index by namespace.
 
 const DETAILED = 40;
-const SINCE = { attention: ["for ", ""], starting: ["starting for ", ""], running: ["running for ", ""], succeeded: ["finished ", " ago"], failed: ["failed ", " ago"] };
+const SINCE = { attention: ["for ", ""], starting: ["starting for ", ""], running: ["running for ", ""], suspended: ["suspended for ", ""], succeeded: ["finished ", " ago"], failed: ["failed ", " ago"] };
 const rank = (job) => (job.problems.length ? 0 : Object.keys(STATES).indexOf(job.state));
 
 function showJobs(fitting) {
   $("jobs").hidden = !jobs.length;
   showStates(fitting);
-  const shown = search.state ? fitting.filter((job) => job.state === search.state) : fitting, list = $("list");
+  const shown = search.state ? fitting.filter((job) => isIn(job, search.state)) : fitting, list = $("list");
   const look = shown.length <= DETAILED ? "detailed" : "";
   if (list.className !== look) clear(list);
   className(list, look);
@@ -19,7 +19,7 @@ function showJobs(fitting) {
 
 /* The number of jobs in each state. A click shows only these. */
 function showStates(fitting) {
-  const tally = Object.keys(STATES).map((name) => [name, fitting.filter((job) => job.state === name).length]);
+  const tally = Object.keys(STATES).map((name) => [name, fitting.filter((job) => isIn(job, name)).length]);
   sync($("states"), tally.filter(([name, number]) => number || search.state === name), ([name]) => name, ([name]) => {
     const node = element("button", "", sign(name), element("span"));
     node.dataset.state = name;

@@ -2,12 +2,13 @@
 // Draws the page, follows the user and asks the manager for news.
 
 function render() {
+  if (!state && !failing) return;
+  text($("live"), failing ? "No connection" : state.api.ok ? "Live" : `As of ${clock(state.api.since)}`);
+  showVerdict();
   if (!state) return;
   const shown = found();
   document.body.classList.toggle("stale", !state.api.ok || !!failing);
   text($("cluster"), state.cluster).title = `pysedna ${state.manager.version}`;
-  text($("live"), failing ? "No connection" : state.api.ok ? "Live" : `As of ${clock(state.api.since)}`);
-  showVerdict();
   showChoices();
   showProblems(shown);
   showRollouts();
@@ -18,8 +19,8 @@ function render() {
   showPicked();
   // Tab leads to each list once; the arrow keys lead through it.
   for (const box of document.querySelectorAll("[role=listbox]")) if (!box.querySelector("[tabindex='0']")) box.querySelector("[role=option]")?.setAttribute("tabindex", 0);
-  const main = $("problems").parentNode, isFirst = searchWords().length > 0; // what is searched for comes first
-  if (main.lastElementChild === $("jobs") === isFirst) main.insertBefore($("jobs"), isFirst ? $("problems") : null);
+  const next = $(searchWords().length ? "problems" : "nodes"); // what is searched for comes first
+  if ($("jobs").nextElementSibling !== next) next.before($("jobs"));
 }
 
 function showChoices() {

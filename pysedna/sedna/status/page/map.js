@@ -71,7 +71,7 @@ function showPicked() {
   map.classList.toggle("picked", items.length > 0);
   if (!$("legend").firstChild) $("legend").append(...LEGEND.flatMap(([name, words]) => [sign(name), words]));
   $("legend").hidden = !!worker;
-  text($("pointed"), worker ? `${jobById.get(id).name}, ${worker.role} on ${worker.node}: ${worker.reason || worker.state} for ${duration(now() - Date.parse(worker.since))}` : "");
+  text($("pointed"), worker ? `${jobById.get(id).namespace}/${jobById.get(id).name}, ${worker.role} on ${worker.node}: ${worker.reason || worker.state} for ${duration(now() - Date.parse(worker.since))}` : "");
   tie(items);
 }
 

@@ -9,11 +9,12 @@ const ICONS = {
 
 /* The icon, the heading, an explanation, and a command that shows more. */
 function verdict() {
-  const bad = jobs.filter((job) => job.problems.length).length, blocking = state.problems.find((problem) => problem.blocks);
   if (failing) {
-    const last = `Last answer ${duration(Date.now() - answered)} ago: ${failing}. This page shows what was known then, and keeps trying.`;
+    const last = state ? `Last answer ${duration(Date.now() - answered)} ago: ${failing}. This page shows what was known then, and keeps trying.`
+      : `The state cannot be loaded: ${failing}. This page keeps trying.`;
     return ["bad", "The manager does not respond", `${last} If you use kubectl port-forward, check that it is still running.`];
   }
+  const bad = jobs.filter((job) => isIn(job, "attention")).length, blocking = state.problems.find((problem) => problem.blocks);
   if (blocking) {
     const known = state.api.ok ? "" : jobs.length ? " This page shows what was known then." : " This manager has started since, and does not know any jobs yet.";
     const lasts = `For ${duration(now() - Date.parse(blocking.since))}${blocking.message ? `: ${blocking.message}` : ""}`;
@@ -25,6 +26,7 @@ function verdict() {
   const rest = healthy.filter(([number]) => number).map((words) => words.join(" ")).join(", ");
   if (bad) return ["bad", `${bad} of ${count(jobs.length, "job")} ${bad === 1 ? "needs" : "need"} attention`, rest && `The others: ${rest}.`];
   if (state.problems.length) return ["bad", `${count(state.problems.length, "problem")}, but no job is affected`, rest && `Jobs: ${rest}.`];
+  if (jobs.some((job) => isIn(job, "failed"))) return ["ok", "No job needs attention", `${capital(rest)}.`];
   return ["ok", jobs.length === 1 ? "The only job is healthy" : `All ${jobs.length} jobs are healthy`, `${capital(rest)}.`];
 }
 
@@ -44,25 +46,25 @@ function showVerdict() {
 }
 
 function showProblems(shownJobs) {
-  const words = searchWords(), ids = new Set(shownJobs.map((job) => job.id));
-  const isFound = ({ id, jobs, node, title }) => !isSearching() || jobs.some((id) => ids.has(id)) ||
-    ((!jobs.length || rolloutOf({ id })) && (search.node ? node === search.node : words.some((word) => title.toLowerCase().includes(word))));
+  const ids = new Set(shownJobs.map((job) => job.id)), chosen = new Set(jobs.filter(isChosen).map((job) => job.id));
+  // A problem is found through one of its jobs, or through its own text if the menus do not exclude the problem.
+  const isAllowed = ({ jobs, node }) => jobs.some((id) => chosen.has(id)) ||
+    (search.node ? node === search.node : !jobs.length && searchWords().length > 0);
+  const isFound = (problem) => !isSearching() || problem.jobs.some((id) => ids.has(id)) ||
+    (isAllowed(problem) && matches(problem.id, problem.title, problem.message, problem.node));
   const all = state.problems.filter((problem) => !problem.blocks || failing), shown = all.filter(isFound), hidden = all.length - shown.length;
   const [, list, rest] = $("problems").children;
   $("problems").hidden = !all.length;
   list.hidden = !shown.length;
   text(rest, hidden ? `${count(hidden, shown.length ? "more problem" : "problem")} outside the search` : "");
-  sync(list, shown, (problem) => `${problem.id} ${problem.title}`, makeProblem, fillProblem);
+  sync(list, shown, (problem) => problem.id, makeProblem, fillProblem);
 }
 
 const rolloutOf = (problem) => state.rollouts.find((rollout) => rolloutId(rollout) === problem.id);
 
 function makeProblem(problem) {
-  const name = jobById.get(problem.jobs[0])?.name, [before, ...after] = problem.title.split(name);
-  const isLinked = problem.jobs.length === 1 && after.length > 0 && !rolloutOf(problem);
-  const title = isLinked ? [before, jobLink(problem.jobs[0]), after.join(name)] : [problem.title];
   return element("li", "problem", sign(problem.ended ? "failed" : "attention", "new"),
-    element("div", "", element("h3", "", ...title), makeProgress(), element("p", "dim message"), element("p", "affects")),
+    element("div", "", element("h3"), makeProgress(), element("p", "dim message"), element("p", "affects")),
     element("div", "todo", element("p", "advice"), element("div", "commands")),
     element("div", "when", element("time"), element("div", "dim cut")));
 }
@@ -70,6 +72,7 @@ function makeProblem(problem) {
 const LISTED = 6;
 function fillProblem(node, problem) {
   const affects = node.querySelector(".affects"), { jobs } = problem, more = jobs.length > LISTED + 1 ? jobs.length - LISTED : 0;
+  text(node.querySelector("h3"), problem.title);
   text(node.querySelector(".message"), problem.message);
   text(node.querySelector(".advice"), problem.advice);
   const commands = [{ purpose: "", command: problem.command }, ...problem.remedies], rollout = rolloutOf(problem), progress = node.querySelector(".progress");
@@ -78,8 +81,7 @@ function fillProblem(node, problem) {
   if (rollout) fillProgress(progress, rollout);
   setSince(node.querySelector("time"), problem.since);
   text(node.querySelector(".cut"), problem.node && jobs.length < 2 ? problem.node : "");
-  affects.hidden = !jobs.length || (jobs.length === 1 && !!node.querySelector("h3 a")); // the title names the job
-  if (affects.hidden) return;
+  affects.hidden = !jobs.length;
   const parts = ["Affects ", ...(more ? jobs.slice(0, LISTED) : jobs), ...(more ? ["more"] : [])];
   sync(affects, parts, (id) => id, (id) => (jobs.includes(id) ? jobLink(id) : element("span", "dim", id)));
   if (more) text(affects.lastChild, `and ${more} more`);

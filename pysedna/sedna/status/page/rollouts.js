@@ -6,20 +6,23 @@ const COMPLETE = 10; // how many complete rollouts are listed
 const NAMED_SITES = 3;
 const someNames = (names) => names.slice(0, NAMED_SITES).join(", ") + (names.length > NAMED_SITES ? ` and ${names.length - NAMED_SITES} more` : "");
 
+/* Running rollouts come before the jobs. Complete rollouts are no news, so they come last, the latest first. */
 function showRollouts() {
-  const words = searchWords(), troubled = new Set(state.problems.map((problem) => problem.id));
+  const troubled = new Set(state.problems.map((problem) => problem.id));
   const found = state.rollouts.filter((rollout) => !troubled.has(rolloutId(rollout)) && (!search.namespace || rollout.namespace === search.namespace) &&
-    words.every((word) => `${rollout.model} ${rollout.namespace}`.toLowerCase().includes(word)));
-  const complete = found.filter((rollout) => rollout.phase === "Complete"), more = complete.length - COMPLETE;
-  const [, list, rest] = $("rollouts").children;
-  $("rollouts").hidden = !found.length;
-  text(rest, more > 0 ? `and ${count(more, "more complete rollout")}` : "");
-  sync(list, [...found.filter((rollout) => rollout.phase !== "Complete"), ...complete.slice(0, COMPLETE)], rolloutId, (rollout) =>
+    matches(rolloutId(rollout), `Model/${rollout.model}`));
+  const complete = found.filter((rollout) => rollout.phase === "Complete").sort((a, b) => Date.parse(b.since) - Date.parse(a.since));
+  listRollouts($("rollouts"), found.filter((rollout) => rollout.phase !== "Complete"), "running for ");
+  listRollouts($("complete"), complete.slice(0, COMPLETE), "complete for ");
+  text($("complete").lastElementChild, complete.length > COMPLETE ? `and ${count(complete.length - COMPLETE, "more complete rollout")}` : "");
+}
+function listRollouts(section, rollouts, age) {
+  section.hidden = !rollouts.length;
+  sync(section.querySelector("ul"), rollouts, rolloutId, (rollout) =>
     element("li", "rollout", element("div", "", element("b", "", rollout.model), " ", element("span", "dim", `in ${rollout.namespace}`)), makeProgress(), element("time", "dim")),
   (node, rollout) => {
     fillProgress(node.children[1], rollout);
-    if (rollout.phase === "Complete") setSince(node.lastChild, rollout.since, "complete, began ", " ago");
-    else setSince(node.lastChild, rollout.since, "running for ");
+    setSince(node.lastChild, rollout.since, age);
   });
 }
 

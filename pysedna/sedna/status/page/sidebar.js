@@ -5,7 +5,8 @@ function showAbout(shownJobs) {
   const isStandby = !!state.leader.name && state.leader.name !== state.manager.name, ids = isSearching() && new Set(shownJobs.map((job) => job.id));
   showManager(isStandby);
   showControllers(isStandby);
-  const events = ids ? state.events.filter((event) => ids.has(event.job)) : state.events;
+  const isFound = ({ job, message }) => ids.has(job) || (searchWords().length > 0 && (!job || isChosen(jobById.get(job))) && matches(message));
+  const events = ids ? state.events.filter(isFound) : state.events;
   showEvents($("events"), events.slice(0, 60), true);
   $("events").parentNode.hidden = !events.length;
 }
@@ -26,11 +27,11 @@ function showManager(isStandby) {
 
 function showControllers(isStandby) {
   const [, note, table, errors] = $("controllers").children, kinds = new Set(jobs.map((job) => job.kind));
-  const busy = state.controllers.filter((one) => kinds.has(one.kind) || one.queue || one.retries);
+  const busy = state.controllers.filter((one) => kinds.has(one.kind) || one.queue || one.retries || one.lastError);
   $("controllers").hidden = !busy.length;
   table.hidden = isStandby;
   text(note, isStandby ? `This manager is on standby. The page of ${managerName(state.leader.name)} shows the queues.` : "");
-  text(errors, busy.filter((one) => one.retries && one.lastError).map((one) => `${kindName(one.kind)}: ${one.lastError}`).join("\n"));
+  text(errors, busy.filter((one) => one.lastError).map((one) => `${kindName(one.kind)}: ${one.lastError}`).join("\n"));
   const top = Math.max(4, ...busy.flatMap((one) => one.history));
   sync(table.tBodies[0], busy, (one) => one.kind, (one) => {
     const chart = drawing("svg", { viewBox: "0 0 72 16", "aria-hidden": "true" });
@@ -50,7 +51,7 @@ function showEvents(list, all, isNamed) {
   const events = [];
   for (const event of all) {
     // What happened to one job within a minute for one reason is listed once.
-    const last = events.at(-1), isSame = last?.job === event.job && last.reason === event.reason && last.type === event.type;
+    const last = events.at(-1), isSame = event.job && last?.job === event.job && last.reason === event.reason && last.type === event.type;
     if (isSame && Date.parse(last.time) - Date.parse(event.time) < 60000) last.more += 1;
     else events.push({ ...event, more: 0 });
   }

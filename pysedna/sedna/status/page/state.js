@@ -1,8 +1,10 @@
 
 // What the page shows: the last state of the cluster, the search, and the open job.
 
-const STATES = { attention: "need attention", starting: "starting", running: "running", succeeded: "finished", failed: "failed" };
+const STATES = { attention: "need attention", starting: "starting", running: "running", suspended: "suspended", succeeded: "finished", failed: "failed" };
 const hasEnded = ({ state }) => state === "succeeded" || state === "failed";
+/* A job that has just failed is in two states: it has failed, and it needs attention. */
+const isIn = (job, name) => (name === "attention" ? job.problems.length > 0 : job.state === name);
 const collator = new Intl.Collator(undefined, { numeric: true });
 
 let state = null; // as the manager sent it
@@ -24,7 +26,8 @@ function take(next) {
   jobs = next.jobs.map((job) => {
     const workers = job.workers.map((worker) => (gone.has(worker.node) && !hasEnded(worker) ? { ...worker, state: "lost", reason: "unknown" } : worker));
     const nodes = [...new Set(workers.map((worker) => worker.node))], id = `${job.kind}/${job.namespace}/${job.name}`;
-    const words = [job.name, job.namespace, kindName(job.kind), ...nodes].join(" ").toLowerCase();
+    const pods = [...workers, ...job.downloads].flatMap((worker) => [worker.pod, worker.role, worker.node]);
+    const words = [id, `${job.kind}/${job.name}`, kindName(job.kind), ...pods];
     return { ...job, id, workers, nodes, words, problems: [] };
   });
   jobs.sort((a, b) => collator.compare(a.namespace, b.namespace) || collator.compare(a.name, b.name));
@@ -32,6 +35,7 @@ function take(next) {
   for (const problem of next.problems) {
     for (const job of problem.jobs.map((id) => jobById.get(id)).filter(Boolean)) {
       job.problems.push(problem);
+      job.words.push(problem.title, problem.jobs.length === 1 ? problem.message : ""); // a shared message names other jobs
       if (!problem.ended) job.state = "attention";
     }
   }
@@ -39,16 +43,19 @@ function take(next) {
 
 const searchWords = () => search.q.toLowerCase().split(/\s+/).filter(Boolean);
 const isSearching = () => !!(searchWords().length || search.kind || search.namespace || search.node);
-function found() {
-  const words = searchWords();
-  return jobs.filter((job) =>
-    (!search.kind || job.kind === search.kind) && (!search.namespace || job.namespace === search.namespace) &&
-    (!search.node || job.nodes.includes(search.node)) && words.every((word) => job.words.includes(word)));
+/* Whether these texts contain every word of the search. */
+function matches(...texts) {
+  const all = texts.join(" ").toLowerCase();
+  return searchWords().every((word) => all.includes(word));
 }
+const isChosen = (job) => (!search.kind || job.kind === search.kind) && (!search.namespace || job.namespace === search.namespace) &&
+  (!search.node || job.nodes.includes(search.node));
+const found = () => jobs.filter((job) => isChosen(job) && matches(...job.words));
 
-/* A link that opens a job. */
+/* A link that opens a job. It depends only on the id, so it never has to be updated. */
 function jobLink(id) {
-  const node = element("a", "", jobById.get(id)?.name ?? id);
+  const [kind, namespace, ...name] = id.split("/"), node = element("a", "", element("span", "dim", `${namespace}/`), name.join("/"));
+  node.title = kindName(kind);
   node.href = "#" + new URLSearchParams({ job: id });
   node.dataset.job = id;
   return node;

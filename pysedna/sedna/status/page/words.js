@@ -16,7 +16,10 @@ const clock = (iso) => new Date(iso).toLocaleTimeString([], { hour: "2-digit", m
 
 /* Lets a <time> say how long ago `iso` was. `tick` keeps it true. */
 function setSince(node, iso, before = "", after = "") {
-  if (!iso) return text(node, "");
+  if (!iso) {
+    delete node.dataset.before;
+    return text(node, "");
+  }
   if (node.dateTime !== iso) {
     node.dateTime = iso;
     node.title = new Date(iso).toLocaleString();
