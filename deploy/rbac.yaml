@@ -33,13 +33,6 @@ rules:
 - apiGroups:
   - ''
   resources:
-  - limitranges
-  - resourcequotas
-  verbs:
-  - list
-- apiGroups:
-  - ''
-  resources:
   - nodes
   - secrets
   verbs:

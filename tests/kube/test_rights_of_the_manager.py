@@ -65,7 +65,6 @@ POLICY = {
 # What only a race, or an admission plugin instead of a request, makes use of.
 SELDOM = {
     ("list", "", "events"),  # only while the status page shows a pod that does not start
-    ("list", "", "limitranges"),  # only for an edit in a namespace that has a quota
     ("get", "", "pods"),
     ("get", "", "services"),
     ("get", "apps", "controllerrevisions"),  # only if the cache of a rollout's records lags
@@ -305,7 +304,7 @@ def test_the_demo_needs_exactly_the_permissions_that_the_manager_is_granted(
     assert used <= granted() | granted("edge.yaml")
     assert granted() - used <= SELDOM
     listed = {(group, resource) for verb, group, resource in granted() if verb == "list"}
-    uncached = {("", "events"), ("", "limitranges"), ("", "resourcequotas")}
+    uncached = {("", "events")}
     assert {("watch", *resource) for resource in listed - uncached} <= used
 
 
