@@ -26,13 +26,14 @@ from tests.sedna.jobs.kinds import JOB_KINDS
 from tests.sedna.jobs.learning_scene import LearningScene
 from tests.sedna.jobs.rollouts.fleet import Fleet, crash, models
 
-SAMPLES = Path(__file__).parent / "samples/8393b4c1/sedna"
+SAMPLES = Path(__file__).parent / "samples"
 UPGRADE_TIME = 1e9 + 35  # the Unix time shortly after the sample of a rollout was taken
 Start = Callable[[str], Fleet]
 
 
 def sample(name: str) -> list[dict[str, Any]]:
-    return json.loads((SAMPLES / f"{name}.json").read_text())
+    (path,) = SAMPLES.glob(f"*/sedna/{name}.json")
+    return json.loads(path.read_text())
 
 
 @pytest.fixture
@@ -63,7 +64,7 @@ def run(fleet: Fleet, seconds: float) -> None:
     assert not fleet.manager.errors
 
 
-@pytest.mark.parametrize("name", ["kinds", "halted", "learning", "adopted-job", "adopted-service"])
+@pytest.mark.parametrize("name", ["kinds", "halted", "learning", "adopted-job", "adopted-service", "successes"])
 def test_no_child_is_created_changed_or_deleted(start: Start, name: str) -> None:
     fleet = start(name)
     before = children(fleet.cluster)
@@ -78,6 +79,24 @@ def test_a_finished_job_stays_finished_without_its_pod(start: Start) -> None:
     run(fleet, 60)
     assert fleet.status((world.SEDNA, "ReidJob"), "reidjob")["phase"] == "Succeeded"
     assert fleet.cluster.find(world.POD, "reidjob-reid-0") is None
+
+
+def test_jobs_complete_without_the_pods_of_their_recorded_workers(start: Start) -> None:
+    fleet = start("successes")
+    for pod in fleet.cluster.all(world.POD):
+        fleet.cluster.set_phase(pod["metadata"]["name"], "Succeeded")
+    run(fleet, 60)
+    statuses = [fleet.status((world.SEDNA, "ReidJob"), "reid"), fleet.status(world.FL, "defects")]
+    assert [(status["phase"], status["succeeded"]) for status in statuses] == [("Succeeded", 4), ("Succeeded", 3)]
+
+
+def test_a_worker_that_has_succeeded_before_the_upgrade_does_not_run_again(start: Start) -> None:
+    fleet = start("kinds")
+    fleet.cluster.set_phase("federat-train-0", "Succeeded")  # the manager has not reconciled anything yet
+    run(fleet, 60)
+    fleet.cluster.delete(world.POD, "federat-train-0")
+    run(fleet, 60)
+    assert fleet.cluster.find(world.POD, "federat-train-0") is None
 
 
 @pytest.mark.parametrize("only_record", ["status", "annotation"])

@@ -64,6 +64,7 @@ def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Wor
         port=AGGREGATION_PORT,
         replace_on={},
         must_succeed=AGGREGATION in must_succeed,
+        coordinates=True,
     )
     training = [
         Worker(

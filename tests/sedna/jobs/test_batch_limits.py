@@ -3,59 +3,23 @@
 from __future__ import annotations
 
 from itertools import pairwise
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from informers.errors import InternalError
-from pysedna.sedna.jobs import reid
-from pysedna.sedna.jobs.reconcile import controller
-from pysedna.testing import FakeRecorder
-from tests.sedna.jobs import make, world
+from tests.sedna.jobs import world
+from tests.sedna.jobs.batch_scene import REID, BatchScene
 
-REID = ("sedna.io/v1alpha1", "ReidJob")
 LONG_AGO = "2020-01-01T00:00:00Z"
 
 
-class Scene:
-    """One ReidJob, moved step by step."""
-
-    def __init__(self) -> None:
-        self.cluster, self.recorder = world.Cluster(), FakeRecorder()
-        self.manager = world.HandManager(self.cluster, [reid.setup], recorder=self.recorder)
-
-    def job(self, **limits: Any) -> None:
-        spec = {"template": make.template(), **limits}
-        metadata = {"name": "reid", "namespace": "ns"}
-        self.cluster.create({"apiVersion": REID[0], "kind": REID[1], "metadata": metadata, "spec": spec})
-        self.settle()
-
-    def settle(self, seconds: float = 30.0) -> None:
-        world.pass_time(self.cluster, self.manager, seconds)
-
-    def pods(self) -> dict[str, str]:
-        return {pod["metadata"]["name"]: pod["status"]["phase"] for pod in self.cluster.all(world.POD)}
-
-    def end(self, pod: str, phase: str) -> None:
-        self.cluster.set_phase(pod, phase)
-        self.settle()
-
-    @property
-    def status(self) -> dict[str, Any]:
-        found = self.cluster.find(REID, "reid")
-        assert found is not None
-        return dict(found["status"])
-
-
 @pytest.fixture
-def scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
-    scene = Scene()
-    monkeypatch.setattr(controller, "time", SimpleNamespace(time=lambda: 2e9 + scene.manager.clock.now()))
-    return scene
+def scene(batch_scene: BatchScene) -> BatchScene:
+    return batch_scene
 
 
-def test_an_eviction_does_not_count_towards_the_backoff_limit(scene: Scene) -> None:
+def test_an_eviction_does_not_count_towards_the_backoff_limit(scene: BatchScene) -> None:
     scene.job(backoffLimit=0)
     evicted = {"status": {"phase": "Failed", "reason": "Evicted"}}
     scene.cluster.patch(world.POD, "reid-reid-0", evicted, subresource="status")
@@ -63,7 +27,7 @@ def test_an_eviction_does_not_count_towards_the_backoff_limit(scene: Scene) -> N
     assert (scene.pods(), scene.status["failed"]) == ({"reid-reid-0": "Running"}, 0)
 
 
-def test_as_many_workers_run_at_once_as_parallelism_allows_until_all_have_succeeded(scene: Scene) -> None:
+def test_as_many_workers_run_at_once_as_parallelism_allows_until_all_have_succeeded(scene: BatchScene) -> None:
     scene.job(completions=3, parallelism=2)
     assert scene.pods() == {"reid-reid-0": "Running", "reid-reid-1": "Running"}
     scene.end("reid-reid-1", "Succeeded")
@@ -74,7 +38,7 @@ def test_as_many_workers_run_at_once_as_parallelism_allows_until_all_have_succee
     assert (scene.status["phase"], scene.status["succeeded"]) == ("Succeeded", 3)
 
 
-def test_a_change_of_parallelism_replaces_no_worker(scene: Scene) -> None:
+def test_a_change_of_parallelism_replaces_no_worker(scene: BatchScene) -> None:
     scene.job(completions=2, parallelism=0)
     assert (scene.pods(), scene.status["phase"], scene.status["reason"]) == ({}, "Pending", "Suspended")
     scene.cluster.patch(REID, "reid", {"spec": {"parallelism": 1}})
@@ -86,7 +50,7 @@ def test_a_change_of_parallelism_replaces_no_worker(scene: Scene) -> None:
     assert scene.cluster.find(world.POD, "reid-reid-0") == first
 
 
-def test_a_worker_is_tried_again_until_pods_have_failed_more_often_than_the_limit_allows(scene: Scene) -> None:
+def test_a_worker_is_tried_again_until_pods_have_failed_more_often_than_the_limit_allows(scene: BatchScene) -> None:
     scene.job(backoffLimit=2)
     scene.end("reid-reid-0", "Failed")
     assert scene.pods() == {"reid-reid-0": "Failed", "reid-reid-0-1": "Running"}
@@ -105,7 +69,7 @@ def test_a_worker_is_tried_again_until_pods_have_failed_more_often_than_the_limi
     assert scene.status == status
 
 
-def test_restarts_of_containers_count_as_retries(scene: Scene) -> None:
+def test_restarts_of_containers_count_as_retries(scene: BatchScene) -> None:
     scene.job(backoffLimit=2)
     containers = [{"name": "worker", "restartCount": 3, "state": {"running": {}}}]
     scene.cluster.patch(world.POD, "reid-reid-0", {"status": {"containerStatuses": containers}}, subresource="status")
@@ -114,7 +78,7 @@ def test_restarts_of_containers_count_as_retries(scene: Scene) -> None:
 
 
 @pytest.mark.parametrize("node_time", [LONG_AGO, "2099-01-01T00:00:00Z", None])
-def test_the_next_attempt_waits_ten_seconds_and_then_twice_as_long(scene: Scene, node_time: str | None) -> None:
+def test_the_next_attempt_waits_ten_seconds_and_then_twice_as_long(scene: BatchScene, node_time: str | None) -> None:
     scene.job()
     container = {"name": "worker", "state": {"terminated": {"exitCode": 1, "finishedAt": node_time}}}
     status = {"phase": "Failed", "containerStatuses": [container] if node_time else []}
@@ -126,7 +90,7 @@ def test_the_next_attempt_waits_ten_seconds_and_then_twice_as_long(scene: Scene,
         assert successor in scene.pods()
 
 
-def test_a_job_that_runs_too_long_has_failed_and_its_workers_are_stopped(scene: Scene) -> None:
+def test_a_job_that_runs_too_long_has_failed_and_its_workers_are_stopped(scene: BatchScene) -> None:
     scene.job(activeDeadlineSeconds=3600)
     assert scene.status["phase"] == "Running"
     scene.cluster.patch(REID, "reid", {"status": {"startTime": LONG_AGO}}, subresource="status")
@@ -134,7 +98,7 @@ def test_a_job_that_runs_too_long_has_failed_and_its_workers_are_stopped(scene: 
     assert (scene.status["phase"], scene.status["reason"], scene.pods()) == ("Failed", "DeadlineExceeded", {})
 
 
-def test_a_finished_job_is_deleted_after_its_ttl(scene: Scene) -> None:
+def test_a_finished_job_is_deleted_after_its_ttl(scene: BatchScene) -> None:
     scene.job(ttlSecondsAfterFinished=3600)
     scene.end("reid-reid-0", "Succeeded")
     conditions = [{**condition, "lastTransitionTime": LONG_AGO} for condition in scene.status["conditions"]]
@@ -144,7 +108,7 @@ def test_a_finished_job_is_deleted_after_its_ttl(scene: Scene) -> None:
     assert scene.pods() == {}
 
 
-def test_a_failed_deletion_of_an_expired_job_is_retried_with_backoff(scene: Scene) -> None:
+def test_a_failed_deletion_of_an_expired_job_is_retried_with_backoff(scene: BatchScene) -> None:
     attempts: list[float] = []
 
     def fault(verb: str, kind: Any, key: Any) -> InternalError | None:

@@ -78,7 +78,7 @@ def test_a_running_job_reports_its_counts_and_phase(phases: Any, phase: str, act
         "inputs": None,
         "models": None,
     }
-    assert not FEDERATED_LEARNING.lifecycle.phase(change.conditions)
+    assert not FEDERATED_LEARNING.lifecycle.types.is_finished(change.conditions)
 
 
 def test_a_job_has_succeeded_when_every_worker_has() -> None:

@@ -71,6 +71,8 @@ class Worker:
         unreachable, a new pod uses the node's earlier download only if that download had the same edition.
     :param deployed: the time at which a learning job deployed the model that this worker serves.
     :param autoscaling: the limits of a HorizontalPodAutoscaler for the worker's Deployment.
+    :param coordinates: this worker needs all other workers whenever it starts, like the aggregation worker of a
+        federated job. If it starts again, so do the workers that have succeeded. At most one worker has this flag.
     :raises TypeError: a variable is neither a string nor a `valueFrom`, or a value in `replace_on` is not JSON data.
     """
 
@@ -91,6 +93,7 @@ class Worker:
     edition: str = ""
     deployed: str | None = None
     autoscaling: HorizontalPodAutoscaling | None = None
+    coordinates: bool = False
 
     def __post_init__(self) -> None:
         for name, value in self.environment.items():
