@@ -5375,8 +5375,8 @@ spec:
               conditions:
                 type: array
                 items:
-                  description: 'A condition of a job. Types: Pending, Running, Completed,
-                    Failed, SpecChanged.'
+                  description: 'A condition of a job. Types: Pending, Running, Suspended,
+                    Completed, Failed, SpecChanged.'
                   type: object
                   properties:
                     type:
@@ -5848,8 +5848,8 @@ spec:
               conditions:
                 type: array
                 items:
-                  description: 'A condition of a job. Types: Pending, Running, Completed,
-                    Failed, SpecChanged.'
+                  description: 'A condition of a job. Types: Pending, Running, Suspended,
+                    Completed, Failed, SpecChanged.'
                   type: object
                   properties:
                     type:

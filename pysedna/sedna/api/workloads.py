@@ -62,8 +62,8 @@ class DeploymentWorker(WorkerSpec, frozen=True, kw_only=True):
 class JobWorker(WorkerSpec, frozen=True, kw_only=True):
     """A worker with the spec of a Job.
 
-    Only `template`, `completions`, `parallelism`, `backoffLimit`, `activeDeadlineSeconds` and `ttlSecondsAfterFinished`
-    are used. They have the same meaning as in a Kubernetes Job.
+    Only `template`, `completions`, `parallelism`, `backoffLimit`, `activeDeadlineSeconds`, `ttlSecondsAfterFinished`
+    and `suspend` are used. They have the same meaning as in a Kubernetes Job.
     """
 
     completions: Annotated[int, Meta(ge=1, le=MOST_PODS, extra_json_schema={"format": "int32"})] | None = None
@@ -158,7 +158,7 @@ class CompletionStatus(WorkloadStatus, frozen=True, kw_only=True):
 
 
 class JobCondition(Condition, frozen=True, kw_only=True):
-    """A condition of a job. Types: Pending, Running, Completed, Failed, SpecChanged."""
+    """A condition of a job. Types: Pending, Running, Suspended, Completed, Failed, SpecChanged."""
 
     data: str | None = None
 

@@ -128,3 +128,46 @@ def test_a_failed_deletion_of_an_expired_job_is_retried_with_backoff(scene: Batc
     scene.manager.fault = lambda verb, kind, key: None
     scene.settle(60)
     assert scene.cluster.find(REID, "reid") is None
+
+
+def suspend(scene: BatchScene, value: bool, **more: Any) -> None:
+    scene.cluster.patch(REID, "reid", {"spec": {"suspend": value, **more}})
+    scene.settle()
+
+
+def test_a_job_that_is_created_suspended_starts_when_it_is_resumed(scene: BatchScene) -> None:
+    scene.job(suspend=True)
+    assert (scene.pods(), scene.status["phase"], scene.status["reason"]) == ({}, "Pending", "Suspended")
+    assert (scene.condition("Suspended")["status"], scene.condition("Stalled")) == ("True", {})
+    assert "startTime" not in scene.status
+    suspend(scene, False)
+    assert (scene.pods(), scene.condition("Suspended")["status"]) == ({"reid-reid-0": "Running"}, "False")
+    assert [event.reason for event in scene.recorder.events] == ["Suspended", "SuccessfulCreate", "Resumed"]
+
+
+def test_suspending_stops_the_running_workers_without_a_failure_and_keeps_the_successes(scene: BatchScene) -> None:
+    scene.job(completions=3, parallelism=2, backoffLimit=0)
+    scene.end("reid-reid-0", "Succeeded")
+    suspend(scene, True)
+    assert scene.pods() == {"reid-reid-0": "Succeeded"}
+    assert [scene.status[name] for name in ("phase", "active", "succeeded", "failed")] == ["Pending", 0, 1, 0]
+    scene.cluster.delete(world.POD, "reid-reid-0")
+    suspend(scene, False)
+    assert scene.pods() == {"reid-reid-1": "Running", "reid-reid-2": "Running"}
+
+
+def test_the_deadline_does_not_pass_during_a_suspension_and_then_begins_again(scene: BatchScene) -> None:
+    scene.job(activeDeadlineSeconds=100)
+    suspend(scene, True)
+    scene.settle(1000)
+    suspend(scene, False)
+    scene.settle(60)
+    assert scene.status["phase"] == "Running"
+    scene.settle(20)
+    assert scene.status["reason"] == "DeadlineExceeded"
+
+
+def test_a_job_with_a_mistake_in_its_spec_can_be_suspended(scene: BatchScene) -> None:
+    scene.job()
+    suspend(scene, True, template={"spec": {"restartPolicy": "Always"}})
+    assert (scene.pods(), scene.status["reason"]) == ({}, "InvalidSpec")

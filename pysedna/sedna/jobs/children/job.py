@@ -84,12 +84,14 @@ class Limits:
       but containers may restart any number of times.
     - `deadline_seconds`: the job fails if it runs longer than this.
     - `ttl_seconds`: for how many seconds the job is kept after it has finished.
+    - `is_suspended`: no pod may run, and the time does not count towards the deadline.
     """
 
     parallelism: int | None = None
     retries: int | None = None
     deadline_seconds: int | None = None
     ttl_seconds: int | None = None
+    is_suspended: bool = False
 
 
 def limits_of(spec: Base) -> Limits:
@@ -101,6 +103,7 @@ def limits_of(spec: Base) -> Limits:
         retries=RETRIES if spec.backoff_limit is None else spec.backoff_limit,
         deadline_seconds=spec.active_deadline_seconds,
         ttl_seconds=spec.ttl_seconds_after_finished,
+        is_suspended=bool(spec.suspend),
     )
 
 

@@ -32,6 +32,7 @@ COMPLETE = "Complete"
 COMPLETED = "Completed"
 FAILED = "Failed"
 SPEC_CHANGED = "SpecChanged"
+SUSPENDED = "Suspended"
 PAUSE = Problem("Paused", "nothing is checked or changed until the annotation pysedna.io/paused is removed")
 PAUSED = Verdict("Unknown", PAUSE.reason, PAUSE.message)
 
