@@ -18,6 +18,7 @@ from pysedna.sedna.api.common import DATASET, GROUP, MODEL
 from pysedna.sedna.edge.learning import hot_update_directory
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs import JobKind, JobOptions
+from pysedna.sedna.jobs.children.ignored_fields import ignored_fields
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import ResolvedReferences
@@ -182,11 +183,13 @@ def _split(path: str, value: Any) -> yaml.FieldPath:
 
 
 def _controller_problems(obj: Json, kind: JobKind[Any]) -> FieldErrors:
-    """Yield the problem that the controller would report as soon as the job is created."""
+    """Yield the problems that the controller would report as soon as the job is created."""
     job = read_job(Object.from_dict(obj), kind.spec)
     if isinstance(job, Problem):
         yield "spec", job.message
         return
+    for path in ignored_fields(job.spec):
+        yield path, "not implemented, so the field has no effect: remove it"
     workers = kind.workers_of(job, JobOptions())
     if isinstance(workers, Problem):
         yield "spec", workers.message

@@ -93,16 +93,16 @@ class Condition(Base, frozen=True, kw_only=True):
     observed_generation: Int64 | None = None
 
 
-READY, STALLED = "Ready", "Stalled"
-SUMMARY = "Summary"  # the stage of these two conditions in a learning job, where every condition must have a stage
+READY, STALLED, FIELDS_IGNORED = "Ready", "Stalled", "FieldsIgnored"
+SUMMARY = "Summary"  # the stage of these conditions in a learning job, where every condition must have a stage
 
 
 def is_summary(condition: Mapping[str, Any]) -> bool:
-    """Return whether a condition is Ready or Stalled, the two conditions that summarize a status for other tools.
+    """Return whether a condition is Ready, Stalled or FieldsIgnored, which describe a job of any kind as a whole.
 
     The stages of a learning job have conditions of the type Ready too. Those conditions are not part of the summary.
     """
-    return condition.get("type") in (READY, STALLED) and condition.get("stage", SUMMARY) == SUMMARY
+    return condition.get("type") in (READY, STALLED, FIELDS_IGNORED) and condition.get("stage", SUMMARY) == SUMMARY
 
 
 def without_summary(conditions: Iterable[Mapping[str, Any]]) -> list[Mapping[str, Any]]:

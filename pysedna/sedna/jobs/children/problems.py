@@ -48,6 +48,7 @@ SKIPPED = "Skipped"
 ROLLED_BACK = "RolledBack"
 ROLLBACK_FAILED = "RollbackFailed"
 RECORD_UNREADABLE = "RecordUnreadable"
+NOT_IMPLEMENTED = "NotImplemented"
 # The reasons with which a job keeps its old worker although nothing is wrong with the job itself.
 NORMAL = (DOWNLOADING, WAITING_FOR_WAVE, ROLLOUT_HALTED, SKIPPED)
 

@@ -5,7 +5,7 @@ condition types that it owns. As in upstream Sedna, a condition has two timestam
 lastTransitionTime. Neither timestamp is updated if the condition is unchanged. This avoids needless status writes, each
 of which would wake all watchers of the job.
 
-The conditions Ready and Stalled summarize the status (see `verdicts`). They come first in the list, because Sedna's
+The conditions Ready, Stalled and FieldsIgnored summarize the status (see `verdicts`). They come first, because Sedna's
 programs and `kubectl get` read the state of a job from its last condition.
 """
 
@@ -21,7 +21,7 @@ from informers import Object
 from informers.redaction import redact
 from pysedna import controller
 from pysedna.controller import Context, EventRecorder, rfc3339
-from pysedna.sedna.api.common import READY, STALLED, SUMMARY, is_summary, without_summary
+from pysedna.sedna.api.common import FIELDS_IGNORED, READY, STALLED, SUMMARY, is_summary, without_summary
 from pysedna.sedna.jobs.children.problems import NORMAL, Problem
 from pysedna.sedna.jobs.reconcile.verdicts import Verdict
 
@@ -58,8 +58,8 @@ ConditionUpdate = tuple[list[Condition], list[StatusEvent]]
 class StatusChange:
     """The desired fields and conditions of a status, and the events to record when the status has been written.
 
-    A field whose value in `fields` is None is removed from the status. `verdict` becomes the conditions Ready
-    and Stalled. If `verdict` is None, these two conditions stay as they are.
+    A field whose value in `fields` is None is removed from the status. `verdict` becomes the conditions of
+    the summary. If `verdict` is None, these conditions stay as they are.
     """
 
     fields: Mapping[str, Any] = field(default_factory=dict)
@@ -70,6 +70,14 @@ class StatusChange:
     def without(self, name: str) -> Self:
         """Return a copy of this change that leaves the status field `name` untouched."""
         return replace(self, fields={key: value for key, value in self.fields.items() if key != name})
+
+
+def with_ignored(change: StatusChange, stored: Sequence[Condition], ignored: Problem | None, now: str) -> StatusChange:
+    """Return a change whose summary names the ignored fields of the spec, with an event if that warning is new."""
+    if change.verdict is None:
+        return change
+    _, events = report(stored, FIELDS_IGNORED, ignored, now=now)
+    return replace(change, verdict=replace(change.verdict, ignored=ignored), events=[*change.events, *events])
 
 
 def update_status(
@@ -105,6 +113,10 @@ def conditions_to_store(stored: Sequence[Condition], change: StatusChange, now: 
         summary = put(summary, STALLED, True)
     else:
         summary = [condition for condition in summary if condition["type"] != STALLED]
+    if (ignored := verdict.ignored) is not None:
+        summary = put(summary, FIELDS_IGNORED, True, reason=ignored.reason, message=ignored.message)
+    else:
+        summary = [condition for condition in summary if condition["type"] != FIELDS_IGNORED]
     stage = {"stage": SUMMARY} if any("stage" in condition for condition in others) else {}
     return [*({**condition, **stage} for condition in summary), *others]
 

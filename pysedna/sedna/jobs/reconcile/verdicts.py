@@ -45,6 +45,8 @@ class Verdict:
 
     `generation` is the `observedGeneration` of both conditions. Jobs leave it out: Sedna's own CRDs would drop the
     field, so every reconcile would find a changed condition and give it a new timestamp.
+
+    `ignored` becomes the condition FieldsIgnored. Ignored fields do not keep a job from being ready.
     """
 
     ready: bool | Literal["Unknown"]
@@ -52,6 +54,7 @@ class Verdict:
     message: str
     is_stalled: bool = False
     generation: int | None = None
+    ignored: Problem | None = None
 
 
 RUNS = Verdict(True, "Running", "no problem is known")

@@ -32,7 +32,6 @@ spec:
   kafkaSupport: true
   model: {name: feature-extraction-m3l}
   selector: {matchLabels: {app: feature-extraction}}
-  strategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 1, maxUnavailable: 25%}}
   template:
     metadata: {labels: {app: feature-extraction}}
     spec:
