@@ -23,7 +23,8 @@ from informers.errors import ConflictError, InvalidError, RequestTimeout, Servic
 from pysedna.sedna.jobs import KeepsRunning, RunsToCompletion, add_job_controller
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import read_job
-from pysedna.sedna.jobs.reconcile import controller, sites
+from pysedna.sedna.jobs.reconcile import controller, sites, successes
+from pysedna.sedna.jobs.reconcile.successes import Success
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.kinds import JOB_KINDS
@@ -334,6 +335,9 @@ class CompletingMachine(Machine):
         digest = workloads[0].spec_hash
         live = {self.worker_of(pod): pod for pod in pods if pod["status"].get("phase") != "Failed"}
         current = {key for key, pod in live.items() if pod["metadata"]["labels"][prefix + "spec-hash"] == digest}
+        text = successes.text_of(job["status"]["conditions"])
+        recorded = successes.decode(text).successes if text else set()
+        wanted = {key: each for key, each in wanted.items() if key in live or Success.of(each) not in recorded}
         blocked = self.kind(name) == world.FL and len(workloads) == 1
         if blocked or not all(map(self.has_models, workloads)) or self.is_taken_for_an_old_worker("copy", name, uid):
             assert self.condition(job, "Pending") == "True" or current == set(wanted)

@@ -90,10 +90,12 @@ def test_a_worker_that_has_succeeded_in_a_retry_does_not_run_again(batch_scene: 
 
 def test_a_cached_job_that_lacks_the_record_starts_no_worker(batch_scene: BatchScene) -> None:
     batch_scene.job(completions=2, parallelism=2)
-    for change in (lambda name: batch_scene.cluster.set_phase(name, "Succeeded"), batch_scene.cluster.stop_pod):
-        change("reid-reid-0")
-        batch_scene.manager.pull(world.POD)
-        batch_scene.manager.drain()
+    leader = world.HandManager(batch_scene.cluster, [reid.setup], recorder=batch_scene.recorder)
+    batch_scene.cluster.set_phase("reid-reid-0", "Succeeded")
+    world.settle(batch_scene.cluster, leader)
+    batch_scene.cluster.delete(world.POD, "reid-reid-0")
+    batch_scene.manager.pull(world.POD)  # but not the job, whose status the other manager has written
+    batch_scene.manager.drain()
     assert batch_scene.pods() == {"reid-reid-1": "Running"}
 
 
