@@ -33,7 +33,7 @@ _INHERITED = (
 _LIKE = ("name", "image", "imagePullPolicy", "securityContext", "envFrom")
 _MOUNTS = "/sedna-check"
 # A kubelet starts no container of a pod while such a volume is missing, and two pods can mount the volume at once.
-_CHECKED_VOLUMES = {"hostPath", "configMap", "secret", "projected"}
+_CHECKED_VOLUMES = {"hostPath", "configMap", "secret", "projected", "image"}
 # A kubelet reports one of these reasons only for a container whose image is on the node.
 _CANNOT_RUN = ("CrashLoopBackOff", "CreateContainerError", "RunContainerError")
 
