@@ -6,15 +6,18 @@ directory. A link to a file in the same archive becomes a copy of that file.
 
 from __future__ import annotations
 
+import bz2
 import gzip
 import hashlib
 import lzma
-import os
 import posixpath
+import re
+import stat
 import tarfile
 import zipfile
 import zlib
 from collections.abc import Callable, Iterable, Iterator
+from io import BufferedIOBase
 from itertools import islice
 from pathlib import Path
 from typing import IO, NamedTuple
@@ -25,29 +28,64 @@ from pysedna.sedna.downloader.outcome import DownloadError, Failure
 
 _TAR = (".tar", ".tar.gz", ".tgz", ".taz", ".tz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz")
 _CHUNK = 1 << 20  # bytes
-# `tarfile` raises KeyError for a link to a missing member. RuntimeError means a loop of links, or an encrypted member.
-_DAMAGED = (
-    tarfile.TarError,
-    gzip.BadGzipFile,
-    zipfile.BadZipFile,
-    zlib.error,
-    lzma.LZMAError,
-    EOFError,
-    KeyError,
-    RuntimeError,
-)
+# RuntimeError means that a member of a zip archive is encrypted, or is compressed with an unknown method.
+_DAMAGED = (tarfile.TarError, gzip.BadGzipFile, zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, RuntimeError)
+_DECOMPRESSORS: dict[bytes, Callable[[Path], BufferedIOBase]] = {
+    b"\x1f\x8b": gzip.GzipFile,
+    b"BZh": bz2.BZ2File,
+    b"\xfd7zXZ": lzma.LZMAFile,
+}
+_MS_DOS, _UNIX = 0, 3  # the systems on which a zip archive was made; Windows counts as MS-DOS
+_MAX_PATH = 4096  # bytes
 
 
 class _Member(NamedTuple):
     name: str
-    content: IO[bytes] | None  # None for a directory
-    size: int  # neither library reads more bytes than the archive declares
+    content: IO[bytes] | str | None  # None for a directory; for a copy, the name of a file that is already unpacked
+    size: int = 0  # neither library reads more bytes than the archive declares
     is_executable: bool = False
 
 
+class _Link(NamedTuple):
+    name: str
+    target: str  # a hard link names a path from the top of the archive, and a symbolic link a path from its own folder
+    is_hard: bool = False
+
+
 def is_archive(name: str) -> bool:
-    """Return whether a file with this name is unpacked."""
-    return name.lower().endswith((*_TAR, ".zip"))
+    """Return whether a file is named like an archive."""
+    return without_suffix(name) != name
+
+
+def without_suffix(name: str) -> str:
+    """Return the name of an archive without the suffix of its format. Any other name is returned unchanged."""
+    return next((name[: -len(suffix)] for suffix in (*_TAR, ".zip") if name.lower().endswith(suffix)), name)
+
+
+def is_packed(file: Path, name: str) -> bool:
+    """Return whether a file that is named like an archive is one, even if the archive is damaged.
+
+    PyTorch's checkpoints are often named `NAME.pth.tar`, although they are zip files or pickles that must stay whole.
+    """
+    if not name.lower().endswith(".tar"):
+        return True
+    with file.open("rb") as content:
+        start = content.read(tarfile.BLOCKSIZE)
+    try:
+        for magic, decompressor in _DECOMPRESSORS.items():
+            if start.startswith(magic) and not _is_tar_header(start):
+                with decompressor(file) as decompressed:
+                    start = decompressed.read(tarfile.BLOCKSIZE)
+        return _is_tar_header(start) or tarfile.is_tarfile(file)
+    except (*_DAMAGED, OSError):  # `bz2` raises OSError for damaged data
+        return True
+
+
+def _is_tar_header(start: bytes) -> bool:
+    """Return whether the first bytes of a file look like the header of a tar archive, which may be cut or damaged."""
+    name, mode, magic = start[:100], start[100:108], start[257:262]
+    has_fields = re.fullmatch(rb"[^\0]*\0*", name) and re.fullmatch(rb"[0-7 \0]*", mode)
+    return not start or magic == b"ustar" or bool(has_fields and b"\0" in name + mode)
 
 
 def unpack(
@@ -60,17 +98,20 @@ def unpack(
     :param make_room: deletes other downloads until files of the given sizes fit, or raises DownloadError.
     :raises DownloadError: the archive is damaged or too large, or has a member that is not allowed.
     """
-    members: Callable[[Path], Iterator[_Member]] = _tar_members if name.lower().endswith(_TAR) else _zip_members
+    read = _tar_members if name.lower().endswith(_TAR) else _zip_members
     files = []
     try:
-        for index, member in enumerate(members(archive)):
+        for index, member in enumerate(_with_copies(read(archive))):
             if member.size > disk.room():
                 # Ask for room for all remaining members at once. Otherwise an archive that can never fit would delete
                 # one download after another before it fails.
-                make_room(each.size for each in islice(members(archive), index, None))
+                make_room(each.size for each in islice(_with_copies(read(archive)), index, None))
             disk.check(member.size)
-            if member.content is not None:
-                files.append(_write(member, member.content, directory, checked_path(folder + member.name), disk))
+            if (content := member.content) is not None:
+                path = checked_path(folder + member.name)
+                if isinstance(content, str):  # going back in a compressed archive would decompress it from its start
+                    content = (directory / checked_path(folder + content)).open("rb")
+                files.append(_write(member, content, directory, path, disk))
             elif posixpath.normpath(member.name).strip("/") not in ("", "."):
                 (directory / checked_path(folder + member.name)).mkdir(parents=True, exist_ok=True)
     except _DAMAGED as error:
@@ -92,13 +133,58 @@ def _write(member: _Member, content: IO[bytes], directory: Path, path: str, disk
         return File(path, file.tell(), hash.hexdigest())
 
 
-def _tar_members(archive: Path) -> Iterator[_Member]:
+def _with_copies(members: Iterable[_Member | _Link]) -> Iterator[_Member]:
+    """Yield the members of an archive, with a copy of an earlier file in the place of each link.
+
+    A hard link gets the content that its target has at that point. A symbolic link may precede its target or lead to
+    another link, so its copy comes at the end.
+    """
+    copies: dict[str, _Member] = {}  # says how to copy each of the files so far
+    targets: dict[str, str] = {}  # of the links that wait for the end
+    for member in members:
+        name = posixpath.normpath(member.name)
+        if isinstance(member, _Link):
+            folder = "" if member.is_hard else posixpath.dirname(name)
+            target = posixpath.normpath(posixpath.join(folder, member.target))
+            if not (member.is_hard and target in copies):
+                copies.pop(name, None)
+                targets[name] = targets.get(target, target) if member.is_hard else target
+                continue
+            unpacked = copies[target]._replace(name=member.name)
+        else:
+            unpacked = member
+        if unpacked.content is not None:
+            targets.pop(name, None)
+            copies[name] = unpacked._replace(content=name)
+        yield unpacked
+    while targets:
+        name, target = targets.popitem()
+        chain = [name]
+        while target in targets:
+            chain.append(target)
+            target = targets.pop(target)
+        if target not in copies:
+            raise _unsupported(name)
+        for link in chain:
+            copies[link] = copies[target]
+            yield copies[target]._replace(name=link)
+
+
+def _unsupported(name: str) -> tarfile.TarError:
+    return tarfile.TarError(f"{name!r} is neither a directory, a file nor a link to a file")
+
+
+def _tar_members(archive: Path) -> Iterator[_Member | _Link]:
     with tarfile.open(archive, encoding="utf-8", errors="backslashreplace") as tar:
         for member in tar:
-            content = tar.extractfile(member)
-            if content is None and not member.isdir():
-                raise tarfile.TarError(f"{member.name!r} is neither a directory, a file nor a link to a file")
-            yield _Member(member.name, content, _size_of(content), bool(member.mode & 0o100))
+            if member.islnk() or member.issym():
+                yield _Link(member.name, member.linkname, member.islnk())
+            elif member.isdir():
+                yield _Member(member.name, None)
+            elif (content := tar.extractfile(member)) is not None:
+                yield _Member(member.name, content, member.size, bool(member.mode & stat.S_IXUSR))
+            else:
+                raise _unsupported(member.name)
         # `tarfile` takes a damaged header for the end of the archive, and does not read up to the checksum of gzip.
         rest = tar.fileobj
         assert rest is not None
@@ -109,16 +195,18 @@ def _tar_members(archive: Path) -> Iterator[_Member]:
             pass
 
 
-def _size_of(content: IO[bytes] | None) -> int:
-    """Return the size of a member of a tar archive. The header of a link lacks the size of the link's target."""
-    if content is None:
-        return 0
-    size = content.seek(0, os.SEEK_END)
-    content.seek(0)
-    return size
-
-
-def _zip_members(archive: Path) -> Iterator[_Member]:
+def _zip_members(archive: Path) -> Iterator[_Member | _Link]:
     with zipfile.ZipFile(archive) as zip:
         for member in zip.infolist():
-            yield _Member(member.filename, None if member.is_dir() else zip.open(member), member.file_size)
+            name, mode = member.filename, member.external_attr >> 16 if member.create_system == _UNIX else 0
+            # Windows PowerShell separates folders with backslashes. As for `unzip`, a backslash is an ordinary
+            # character if the archive was made on another system, or if the name also has a slash.
+            if member.create_system == _MS_DOS and "/" not in name:
+                name = name.replace("\\", "/")
+            if name.endswith("/"):
+                yield _Member(name, None)
+            elif stat.S_ISLNK(mode):
+                with zip.open(member) as target:
+                    yield _Link(name, target.read(_MAX_PATH).decode(errors="backslashreplace"))
+            else:
+                yield _Member(name, zip.open(member), member.file_size, bool(mode & stat.S_IXUSR))

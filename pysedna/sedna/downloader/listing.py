@@ -37,7 +37,8 @@ class Origin(msgspec.Struct, frozen=True):
     :param key: the key of the object in an S3 bucket.
     :param version: the ETag or the modification time, or "" if the server does not tell versions of the file apart.
     :param has_size: whether the server has stated the size of the file.
-    :param unpack_into: if the file is an archive, the folder for its content, relative to the download directory.
+    :param unpack_into: if the file is named like an archive, the folder for its content, relative to the download
+        directory.
     """
 
     key: str

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import msgspec
 
-from pysedna.sedna.downloader.archives import unpack
+from pysedna.sedna.downloader.archives import is_packed, unpack
 from pysedna.sedna.downloader.blob import Blob
 from pysedna.sedna.downloader.cache import Cache
 from pysedna.sedna.downloader.disk import Disk
@@ -71,16 +71,23 @@ class PodCopy:
                 shutil.rmtree(self._staged, ignore_errors=True)
 
     def _stage(self, listing: Listing, cache: Cache, fetch: Callable[[Blob], None]) -> tuple[File, ...]:
-        """Link, copy or unpack the files of a listing into the directory for staged files, and return them."""
+        """Link, copy or unpack the files of a listing into the directory for staged files, and return them.
+
+        The archives are unpacked first, so that a member of an archive never replaces a file of the listing.
+        """
         can_link, make_room = self._can_link(cache.lock_file), partial(self._make_room, cache)
         plain = [file for file in listing.files if file.origin is None or file.origin.unpack_into is None]
         make_room(() if can_link else (file.size for file in plain), is_total=len(plain) == len(listing.files))
         files: dict[str, File] = {}
+        unchanged = []
         for listed, (blob, file) in zip(listing.files, _provide(listing.files, cache, fetch), strict=True):
-            if listed.origin is not None and (folder := listed.origin.unpack_into) is not None:
+            folder = listed.origin.unpack_into if listed.origin else None
+            if folder is not None and is_packed(blob, file.path):
                 unpacked = unpack(blob, file.path, self._staged, folder, disk=self._disk, make_room=make_room)
                 files |= {each.path: each for each in unpacked}
-                continue
+            else:
+                unchanged.append((blob, file))
+        for blob, file in unchanged:
             self._reserve(cache, 0 if can_link else file.size)
             target = self._staged / file.path
             target.parent.mkdir(parents=True, exist_ok=True)
