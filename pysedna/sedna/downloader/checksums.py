@@ -32,15 +32,19 @@ _ALGORITHMS: Mapping[str, Callable[[], Hash]] = {
 }
 
 
-def stated_checksums(status: int, headers: Mapping[str, str]) -> dict[str, str]:
+def stated_checksums(status: int, headers: Mapping[str, str], *, is_s3: bool = False) -> dict[str, str]:
     """Return the checksums that a response states for the whole file, in hexadecimal and keyed by algorithm.
 
     :param headers: must find a header by its name in lower case.
+    :param is_s3: the server is known to be an S3 store. Not every store shows that in its headers.
     """
     encoded = {}
     if status == 200:  # in a partial response, these headers may describe only that part
         encoded["md5"] = headers.get("content-md5", "")
-        if headers.get("x-amz-checksum-type") != "COMPOSITE":  # a checksum of the checksums of the uploaded parts
+        # After an upload in parts, the ETag ends with "-PARTS". A checksum is then computed from the checksums of the
+        # parts unless the store says otherwise. Garage does not mark such a checksum as COMPOSITE.
+        has_parts = re.search(r'-\d+"?$', headers.get("etag", ""))
+        if headers.get("x-amz-checksum-type", "COMPOSITE" if has_parts else "FULL_OBJECT") == "FULL_OBJECT":
             encoded |= {name: headers.get(f"x-amz-checksum-{name}", "") for name in ("sha256", "sha1", "crc32")}
     if digest := re.search(r"\bsha-256=:([^:]+):", headers.get("repr-digest", "")):
         encoded["sha256"] = digest[1]
@@ -51,7 +55,8 @@ def stated_checksums(status: int, headers: Mapping[str, str]) -> dict[str, str]:
                 found[name] = checksum
     # The ETag of a web server may look like an MD5 without being one. The ETag of an S3 store is the MD5 of the object,
     # unless the object was uploaded in parts (the ETag then ends with "-PARTS") or is encrypted.
-    is_plain_object = "x-amz-request-id" in headers and not any("server-side-encryption" in name for name in headers)
+    needs_etag = "x-amz-request-id" in headers or (is_s3 and not found)
+    is_plain_object = needs_etag and not any("encryption" in name for name in headers)
     if is_plain_object and (etag := re.fullmatch(r'"([0-9a-f]{32})"', headers.get("etag", ""))):
         found["md5"] = etag[1]
     return found

@@ -189,6 +189,7 @@ def test_a_stated_checksum_is_verified(web: WebServer, site: Site, content: byte
 
 MD5 = "0123456789abcdef" * 2
 IN_S3 = {"x-amz-request-id": "1", "etag": f'"{MD5}"'}
+IN_PARTS = {"etag": f'"{MD5}-2"', "x-amz-checksum-crc32": "AAAAAQ=="}
 
 
 @pytest.mark.parametrize(
@@ -202,10 +203,24 @@ IN_S3 = {"x-amz-request-id": "1", "etag": f'"{MD5}"'}
         (206, {"x-amz-checksum-crc32": "AAAAAQ=="}, {}),
         (200, {"x-amz-checksum-crc32": "AAAAAQ==-2"}, {}),
         (200, {"x-amz-checksum-crc32": "AAAAAQ==", "x-amz-checksum-type": "COMPOSITE"}, {}),
+        (200, {**IN_PARTS, "x-amz-checksum-type": "FULL_OBJECT"}, {"crc32": "00000001"}),
+        (200, IN_PARTS, {}),
     ],
 )
 def test_only_a_checksum_of_the_whole_file_counts(status: int, headers: dict[str, str], expected: object) -> None:
     assert stated_checksums(status, headers) == expected
+
+
+@pytest.mark.parametrize(
+    ("headers", "expected"),
+    [
+        ({}, {"md5": MD5}),
+        ({"x-goog-encryption-kms-key-name": "key"}, {}),
+        ({"x-amz-checksum-crc32": "AAAAAQ=="}, {"crc32": "00000001"}),
+    ],
+)
+def test_the_etag_of_any_s3_store_counts_if_there_is_no_checksum(headers: dict[str, str], expected: object) -> None:
+    assert stated_checksums(200, {"etag": f'"{MD5}"', **headers}, is_s3=True) == expected
 
 
 @pytest.mark.parametrize("content", [b"", b"weights"])
