@@ -87,6 +87,7 @@ class Store(ThreadingHTTPServer):
 
     - `status` is the answer to every request, with a web page as its body
     - each download of an object takes the first function from `faults`, which returns the bytes to send instead
+    - without `marks_composite_checksums`, only the ETag shows that a checksum describes parts, as in Garage
     - `sent` counts the bytes of objects, and `pages` counts the requests for lists
     """
 
@@ -97,6 +98,7 @@ class Store(ThreadingHTTPServer):
         self.address, self.client, self.bucket = urlsplit(endpoint).netloc, client, uuid.uuid4().hex
         self.url, self.sent, self.pages = f"s3://{self.bucket}", 0, list[str]()
         self.status: int | None = None
+        self.marks_composite_checksums = True
         self.faults: list[Callable[[bytes], bytes]] = []
         client.create_bucket(Bucket=self.bucket)
 
@@ -104,10 +106,11 @@ class Store(ThreadingHTTPServer):
         for key, content in objects.items():
             self.client.put_object(Bucket=self.bucket, Key=key, Body=content, **options)
 
-    def put_in_parts(self, key: str, content: bytes) -> None:
+    def put_in_parts(self, key: str, content: bytes, **options: str) -> None:
         upload = {"Bucket": self.bucket, "Key": key}
-        upload["UploadId"] = self.client.create_multipart_upload(**upload)["UploadId"]
-        part = {"PartNumber": 1, "ETag": self.client.upload_part(**upload, PartNumber=1, Body=content)["ETag"]}
+        upload["UploadId"] = self.client.create_multipart_upload(**upload, **options)["UploadId"]
+        answer = self.client.upload_part(**upload, PartNumber=1, Body=content, **options)
+        part = {"PartNumber": 1} | {name: answer[name] for name in ("ETag", "ChecksumCRC32") if name in answer}
         self.client.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
 
 
@@ -127,6 +130,8 @@ class _Proxy(BaseHTTPRequestHandler):
             elif status < 300:
                 body = store.faults.pop(0)(body) if store.faults else body
                 store.sent += len(body)
+        if not store.marks_composite_checksums:
+            headers = [(name, value.replace("=-1", "=")) for name, value in headers if value != "COMPOSITE"]
         self.send_response_only(status)
         for name, value in [*headers, ("Connection", "close")]:
             if name.lower() != "transfer-encoding":
@@ -154,7 +159,7 @@ def store(minio: tuple[str, Any], site: Site, monkeypatch: pytest.MonkeyPatch) -
     [
         ("v1/m.ckpt", {"m.ckpt.data": b"1", "m.ckpt.index": b""}),
         ("v1/big/", {"big/a b+ü": b"2", "big/deep/c": b"3"}),
-        ("v1/big", {"big/a b+ü": b"2", "big/deep/c": b"3", "bigger": b"4"}),
+        ("v1/big", {"big/a b+ü": b"2", "big/deep/c": b"3"}),
         ("v1/packed", {"inner/m": b"5"}),
         ("v2", Failure.NOT_FOUND),
     ],
@@ -166,6 +171,39 @@ def test_a_key_is_a_prefix_and_archives_are_unpacked_beside_it(
     store.put({"v1/m.ckpt.data": b"1", "v1/m.ckpt.index": b"", "v1/big/": b"", "v1/big/a b+ü": b"2"})
     store.put({"v1/big/deep/c": b"3", "v1/bigger": b"4", "v1/packed/m.tar.gz": tar({"inner/m": b"5"})})
     assert site.start("pod", f"{store.url}/{key}") == expected
+
+
+@pytest.mark.parametrize(
+    ("others", "backup"),
+    [
+        ({"owl/m": b"current"}, "owl_backup.tgz"),
+        ({"owl/m": b"current"}, "owl.tgz"),
+        ({"owl/m": b"current"}, "owl/old.tgz"),
+        ({"owl.tgz": tar({"owl/m": b"current"})}, "owl_backup.tgz"),
+    ],
+    ids=["a similar name", "the same name", "in the folder", "two archives"],
+)
+def test_a_backup_does_not_replace_the_model_also_offline(
+    store: Store, site: Site, others: dict[str, bytes], backup: str
+) -> None:
+    store.put({**others, backup: tar({"owl/m": b"old"})})
+    assert site.start("first", f"{store.url}/owl") == {"owl/m": b"current"}
+    store.status = 502
+    assert site.start("second", f"{store.url}/owl") == {"owl/m": b"current"}
+
+
+def test_a_checkpoint_that_is_named_like_an_archive_counts_as_a_plain_object(store: Store, site: Site) -> None:
+    store.put({"owl/best.pth.tar": b"current", "owl/old.tgz": tar({"owl/best.pth.tar": b"old"})})
+    assert site.start("pod", f"{store.url}/owl/") == {"owl/best.pth.tar": b"current"}
+
+
+def test_an_object_that_was_uploaded_in_parts_is_not_taken_for_damaged(
+    store: Store, site: Site, capfd: pytest.CaptureFixture[str]
+) -> None:
+    store.put_in_parts("m", LARGE, ChecksumAlgorithm="CRC32")
+    store.marks_composite_checksums = False
+    assert site.start("pod", f"{store.url}/m") == {"m": LARGE}
+    assert "trying again" not in capfd.readouterr().out
 
 
 def test_only_objects_that_have_changed_are_transferred_again(store: Store, site: Site) -> None:
@@ -244,6 +282,17 @@ def test_an_index_needs_neither_a_list_for_each_entry_nor_a_list_of_the_whole_bu
     store.put({"index": "\n".join([store.url, *names]).encode()})
     assert site.start("pod", f"{store.url}/index", "--index") == {name: name[:3].encode() for name in names}
     assert len(store.pages) == 1 + 2
+
+
+@pytest.mark.parametrize("page_size", [2, 1000])
+def test_an_index_gets_the_samples_of_folders_with_similar_names(
+    store: Store, site: Site, monkeypatch: pytest.MonkeyPatch, page_size: int
+) -> None:
+    monkeypatch.setattr(s3, "PAGE_SIZE", page_size)
+    samples = {f"{folder}/{number}.jpg": b"1" for folder in ("cat", "cat-2", "dog") for number in range(3)}
+    entries = [*(name for name in samples if name.startswith("cat")), "dog"]
+    store.put({**samples, "dogs/0.jpg": b"1", "index": "\n".join([store.url, *entries]).encode()})
+    assert site.start("pod", f"{store.url}/index", "--index") == samples
 
 
 def test_an_index_of_files_on_the_node_downloads_nothing(store: Store, site: Site) -> None:
