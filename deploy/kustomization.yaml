@@ -1,4 +1,4 @@
-# All of Sedna: its kinds, the manager with a standby, the local controllers and the knowledge base.
+# Sedna: its kinds, the manager with a standby, and the local controllers.
 # Apply with: kubectl apply -k deploy
 # docs/sedna/deploying.md shows how to change the images, the namespace and the options of the manager.
 apiVersion: kustomize.config.k8s.io/v1beta1
@@ -10,11 +10,11 @@ resources:
   - network-policy.yaml
   - edge.yaml
   - local-controller.yaml
-  - knowledge-base.yaml
+components:
+  # - knowledge-base # for lifelong learning
 images:
   - {name: pysedna, newTag: 0.1.0}
   - {name: pysedna-downloader, newTag: 0.1.0}
   - {name: kubeedge/sedna-lc, newTag: v0.7.0}
-  - {name: kubeedge/sedna-kb, newTag: v0.7.0}
 configurations:
   - kustomize/image-fields.yaml

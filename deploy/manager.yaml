@@ -42,7 +42,7 @@ spec:
             - --edge-pod=$(POD)
             - --edge-secret=pysedna-edge-tls
             - --edge-account=$(NAMESPACE):sedna-lc
-            - --knowledge-base-server=http://sedna-kb.$(NAMESPACE):9020
+            - --knowledge-base-server= # none, unless the component in knowledge-base/ is added
             - --downloader-image=$(DOWNLOADER_IMAGE)
           env:
             - name: DOWNLOADER_IMAGE

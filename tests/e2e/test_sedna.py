@@ -19,10 +19,7 @@ from tests.e2e.hogs import RESERVED, Hogs, pod_spec
 from tests.e2e.node import Node, documented, until
 
 EXAMPLE = ROOT / "examples/federated_learning"
-IMAGES = [
-    {"name": "kubeedge/sedna-lc", "newName": "lc", "newTag": "1"},
-    {"name": "kubeedge/sedna-kb", "newName": "pause", "newTag": "1"},
-]
+IMAGES = [{"name": "kubeedge/sedna-lc", "newName": "lc", "newTag": "1"}]
 STORE = {"name": "store", "hostPath": {"path": "/store", "type": "DirectoryOrCreate"}}
 STORE_MOUNT = {"name": "store", "mountPath": "/store"}
 

@@ -68,7 +68,7 @@ def _accounts(context: click.Context, option: click.Parameter, values: tuple[str
     metavar="URL",
     callback=_url,
     show_default="http://localhost:9020",
-    help="URL at which workers of lifelong learning reach the knowledge base.",
+    help="URL at which workers of lifelong learning reach the knowledge base; '' if there is none.",
 )
 @click.option(
     "--downloader-image",
@@ -113,7 +113,7 @@ def command(
     given = {
         "local_controller_server": local_controller_server or None,
         "local_controller_root": local_controller_root,
-        "knowledge_base_server": knowledge_base_server or None,
+        "knowledge_base_server": knowledge_base_server,
         "downloader_image": downloader_image or None,
     }
     # Edge nodes authenticate with tokens of the service account that --edge-account names. A worker pod that ran with

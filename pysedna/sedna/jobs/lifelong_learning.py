@@ -12,7 +12,7 @@ from pysedna.sedna.edge import EdgeSink, stages
 from pysedna.sedna.edge.stages import base_models
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.worker import Input, Worker
-from pysedna.sedna.jobs.learning.checks import check
+from pysedna.sedna.jobs.learning.checks import KB_SERVER, check
 from pysedna.sedna.jobs.learning.edge_controller import add_learning_controllers
 from pysedna.sedna.jobs.learning.lifecycle import LearnsInRounds
 from pysedna.sedna.jobs.learning.workers import (
@@ -39,7 +39,7 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
     """Return the training and evaluation workers and, once a model has been deployed, the inference worker."""
     spec = job.spec
     for_training, for_eval = (stage_inputs(job, stage) for stage in (stages.TRAIN, stages.EVAL))
-    knowledge = {"KB_SERVER": options.knowledge_base_server}
+    knowledge = {KB_SERVER: options.knowledge_base_server}
     known = [str(model.get("url", "")) for model in base_models(job.conditions)][:1]
     made = [
         learning_worker(

@@ -574,3 +574,21 @@ def test_two_trainings_that_a_disconnected_node_requests_run_as_one(learning_sce
     assert scene.state() == "Train/Waiting"
     scene.until(lambda: scene.state() == "Train/Running")
     assert scene.environment("a-train-0")["MODEL_URL"] == "/home/data/output/train/2"
+
+
+def test_without_a_knowledge_base_a_lifelong_job_says_what_to_install_and_keeps_serving(
+    learning_scene: NewScene, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    scene = running(learning_scene("LifelongLearningJob"))
+    scene.until(lambda: scene.rounds() == 1 and "a-inference-0" in scene.pods())
+    with monkeypatch.context() as patch:
+        patch.setattr(world, "JobOptions", lambda: JobOptions(knowledge_base_server=""))
+        scene.restart_manager()
+    scene.samples(10)
+    scene.cluster.delete(world.POD, "a-inference-0", grace=0)
+    scene.pass_time(30)
+    assert (scene.state(), scene.reason()) == ("Train/Waiting", "NoKnowledgeBase")
+    assert "deploy/knowledge-base" in scene.conditions()[-1]["message"]
+    assert "a-inference-0" in scene.pods()
+    scene.restart_manager()
+    scene.until(lambda: scene.rounds() == 2)

@@ -19,6 +19,12 @@ from pysedna.sedna.jobs.children.references import ResolvedReferences, check_exi
 from pysedna.sedna.jobs.children.worker import Input, Worker, inputs_of
 
 LearningSpec: TypeAlias = IncrementalLearningJobSpec | LifelongLearningJobSpec
+KB_SERVER = "KB_SERVER"  # the variable with the address of the knowledge base
+_NO_KNOWLEDGE_BASE = Problem(
+    "NoKnowledgeBase",
+    "lifelong learning needs Sedna's knowledge base: add the component deploy/knowledge-base to the kustomization "
+    "that installs the manager, or set the manager's --knowledge-base-server",
+)
 
 
 def check(job: Job[Any]) -> Problem | None:
@@ -34,8 +40,10 @@ def check(job: Job[Any]) -> Problem | None:
 
 
 def check_references(job: Job[Any], workers: Sequence[Worker], found: ResolvedReferences) -> Problem | None:
-    """Find mistakes in the objects that a job refers to."""
+    """Find mistakes in the objects that a job refers to, and notice a missing knowledge base."""
     spec: LearningSpec = job.spec
+    if any(worker.environment.get(KB_SERVER) == "" for worker in workers):
+        return _NO_KNOWLEDGE_BASE
     if problem := check_exist(inputs_of(workers), found):
         return problem
     # The local controller reads and writes the host paths of Models and Datasets itself, and it has access to all files

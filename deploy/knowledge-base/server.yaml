@@ -1,4 +1,4 @@
-# Sedna's knowledge base. Only lifelong learning needs it. It does not check who connects.
+# Sedna's knowledge base. It does not check who connects, so network-policy.yaml has to.
 apiVersion: v1
 kind: Service
 metadata:
@@ -42,6 +42,8 @@ spec:
           env:
             - name: KB_URL
               value: sqlite:///db/kb.sqlite3
+            - name: KnowledgeBasePath # by default, uploaded models are in the container, and a restart loses them
+              value: /db/files
           resources:
             requests:
               cpu: 50m
