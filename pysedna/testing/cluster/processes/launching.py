@@ -123,14 +123,17 @@ def _with_rewritten_paths(launch: dict[str, Any], used: Sequence[Mount], hosts: 
     Create a symlink to each volume below the container's root directory. Return a copy of the start parameters `launch`
     in which the mount paths are replaced by the paths of these symlinks.
     """
-    root = launch["root"]
+    root, covered = launch["root"], {}
     for mount in sorted(used, key=lambda mount: mount.target):
         link = Path(root + mount.target)
         files.make_directory(link.parent)
         if link.is_symlink():  # hostPath volumes outlive pods, so an earlier pod may have left this link in one
             link.unlink()
-        link.symlink_to(mount.source)
-    paths = replacements([mount.target for mount in used], root, os.path.exists)
+        if link.exists():  # the mount covers a file of another volume, and that file must stay
+            covered[mount.target] = str(mount.source)
+        else:
+            link.symlink_to(mount.source)
+    paths = replacements([mount.target for mount in used], root, os.path.exists) | covered
     # Replace only Service host names that contain a dot, such as "web.default". A short name such as "web" could be an
     # ordinary word in the container's command or environment.
     names = {name: address for name, address in hosts.items() if "." in name}

@@ -203,6 +203,25 @@ def has_run(restarts: int, pod: Any) -> bool:
     return status is not None and status["restartCount"] == restarts and "running" in status["state"]
 
 
+@pytest.mark.parametrize("private_mounts", [None, False])
+def test_a_file_can_be_mounted_over_a_file_of_another_volume(tmp_path: Path, private_mounts: bool | None) -> None:
+    tmp_path.chmod(0o700)
+    options = ProcessOptions(directory=tmp_path, allow_root=True, private_mounts=private_mounts)
+    (folder := tmp_path / "nodes/real/models").mkdir(parents=True)
+    for name in "xyz":
+        (folder / name).write_text(name)
+    volumes = [{"name": "all", "hostPath": {"path": "/models"}}, {"name": "z", "hostPath": {"path": "/models/z"}}]
+    mounts = [{"name": "all", "mountPath": "/models"}, {"name": "z", "mountPath": "/models/x"}]
+    container = {"name": "main", "image": "none", "command": ["cat", "/models/x", "/models/y"], "volumeMounts": mounts}
+    with LocalCluster(nodes=["real"], processes=["real"], process_options=options) as cluster:
+        pods = cluster.client.resource("v1", "Pod")
+        spec = {"nodeName": "real", "restartPolicy": "Never", "containers": [container], "volumes": volumes}
+        pods.create({"metadata": {"name": "p", "namespace": "default"}, "spec": spec})
+        pods.wait_until("default/p", lambda pod: pod and pod["status"]["phase"] == "Succeeded", 60)
+        assert cluster.client.logs("default/p").strip() == "zy"
+    assert (folder / "x").read_text() == "x"
+
+
 def test_without_private_mounts_paths_are_rewritten_and_other_nodes_may_simulate(tmp_path: Path) -> None:
     tmp_path.chmod(0o700)
     options = ProcessOptions(directory=tmp_path, allow_root=True, private_mounts=False)
