@@ -163,6 +163,17 @@ def test_a_learning_job_finishes_its_round_and_its_objects_keep_their_identity_o
     assert scene.ledger == ledger
 
 
+def test_a_new_inference_pod_gets_the_original_that_an_earlier_manager_has_recorded(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    scene = LearningScene(monkeypatch.setattr)
+    scene.cluster = world.Cluster(objects=json.loads((SAMPLES.parents[1] / "originals/learning.json").read_text()))
+    scene.manager = world.HandManager(scene.cluster, [incremental_learning.setup], recorder=scene.recorder)
+    scene.restart_manager()
+    scene.until(lambda: "a-inference-0" in scene.pods(), 60)
+    assert "/output/train/1/model.pb" in str(scene.pods()["a-inference-0"]["spec"]["volumes"])
+
+
 def test_the_objects_in_a_ledger_are_deleted_from_their_node_if_the_cluster_no_longer_has_them() -> None:
     claims, deleted = Claims(), []
     claims.restore(Ledger(FakeClient(*sample("ledger")), "sedna").load(), [])

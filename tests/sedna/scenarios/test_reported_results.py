@@ -30,7 +30,7 @@ def test_a_model_that_is_better_only_in_the_first_class_is_not_deployed(site: Si
     assert not is_deployed(job)
 
 
-def test_plain_numbers_deploy_a_model_and_the_overwritten_file_causes_a_warning(site: Site) -> None:
+def test_plain_numbers_deploy_a_model_and_inference_reads_it_without_the_end_of_the_old_model(site: Site) -> None:
     job = LearningJob(site)
     job.node.write("/models/deployed/model.pb", "." * 20)
     job.reach("Train/Running")
@@ -41,8 +41,7 @@ def test_plain_numbers_deploy_a_model_and_the_overwritten_file_causes_a_warning(
     job.finish("eval", {**model, "metrics": {"precision": 0.9, "note": "new"}}, old)
     assert is_deployed(job)
     assert model_metrics(site, "deployed") == [{"key": "note", "value": "new"}, {"key": "precision", "value": "0.9"}]
-    events = site.client.resource("v1", "Event")
-    site.until(lambda: "ModelNotTruncated" in [event["reason"] for event in events.iterate()], "the job has a warning")
+    site.until(lambda: "/output/train/1/model.pb" in str(job.worker("inference")["spec"]["volumes"]))
     if site.is_real:
         assert job.node.path("/models/deployed/model.pb").read_text() == "model of round 1...."
 

@@ -147,11 +147,16 @@ def _unfit_result(job: Job[Any], stage: str, found: ResolvedReferences) -> str:
         if model.spec.format not in formats:
             expected = f"{model.spec.format}, the format of Model {name}"
             return f"the train worker reported models of the formats {formats}, but none in {expected}"
-        devices = model.spec.device_soc_versions
-        candidates = [trained for trained in models if trained.get("format") == model.spec.format]
-        if devices and not any(_runs_on(trained, devices) for trained in candidates):
-            return f"the train worker reported no model for {' or '.join(devices)}, the devices of Model {name}"
+        if not any(suits(trained, model) for trained in models):
+            devices = " or ".join(model.spec.device_soc_versions or ())
+            return f"the train worker reported no model for {devices}, the devices of Model {name}"
     return ""
+
+
+def suits(trained: Mapping[str, Any], model: Model) -> bool:
+    """Return whether a local controller may deploy a trained model as this Model. It deploys the first that suits."""
+    devices = model.spec.device_soc_versions
+    return trained.get("format") == model.spec.format and (not devices or _runs_on(trained, devices))
 
 
 def _runs_on(model: Mapping[str, Any], devices: Sequence[str]) -> bool:
