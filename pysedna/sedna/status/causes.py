@@ -31,6 +31,7 @@ _ADVICE = {
     "RecordUnreadable": "Run the version of the manager that has written the record, or discard the record.",
     "ModelInvalid": "Correct the Model.",
     "DatasetInvalid": "Correct the Dataset.",
+    "NoKnowledgeBase": "Install the component deploy/knowledge-base.",
     "SecretInvalid": "Correct the Secret.",
     "InvalidURL": "Correct the URL in the Model, Dataset or job.",
     "HostPathForbidden": "Use another path of the node, or add this one to the manager's --allowed-host-path.",

@@ -30,7 +30,8 @@ class JobOptions:
     :param local_controller_server: the address at which workers reach the local controller of their node (LC_SERVER).
     :param local_controller_root: the directory at which local controllers have mounted the file system of their node.
         Empty if the local controllers do not run in a container.
-    :param knowledge_base_server: the address of the knowledge base of lifelong learning (KB_SERVER).
+    :param knowledge_base_server: the address of the knowledge base of lifelong learning (KB_SERVER). Empty if there is
+        no knowledge base.
     :param downloader_image: the image of the init containers that download models and data.
     :param workers: how many jobs of the same kind are reconciled at the same time.
     :param host_paths: the paths on nodes that jobs are allowed to use.
