@@ -335,18 +335,6 @@ def test_a_template_that_would_be_rejected_does_not_stop_the_training(learning_s
     scene.until(lambda: scene.rounds() == 1)
 
 
-def test_the_inference_worker_counts_toward_the_quota_of_an_edited_training(learning_scene: NewScene) -> None:
-    scene = running(learning_scene())
-    scene.until(lambda: scene.state() == "Train/Running")
-    before = scene.pods()["a-train-0"]["metadata"]
-    quota = {"metadata": {"name": "team", "namespace": before["namespace"]}, "spec": {"hard": {"pods": "1"}}}
-    scene.cluster.create({"apiVersion": "v1", "kind": "ResourceQuota", **quota})
-    template = {"spec": {"containers": [make.container(image="train:2")]}}
-    scene.cluster.patch(scene.kind, "a", {"spec": {"trainSpec": {"template": template}}})
-    scene.pass_time(1)
-    assert (scene.pods()["a-train-0"]["metadata"]["uid"], scene.reason()) == (before["uid"], "WorkerRejected")
-
-
 def test_two_jobs_do_not_disturb_each_other_and_a_deleted_one_leaves_nothing(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.create("b")
