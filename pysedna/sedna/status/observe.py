@@ -37,6 +37,7 @@ from pysedna.sedna.jobs.children.problems import EVICTED
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.lifecycle import WAITS
 from pysedna.sedna.jobs.learning.workers import INFERENCE
+from pysedna.sedna.jobs.reconcile.conditions import SUSPENDED
 from pysedna.sedna.jobs.reconcile.service_status import STILL_SERVES
 from pysedna.sedna.status.crash_loops import CRASHING, first_crash
 from pysedna.sedna.status.snapshot import (
@@ -56,7 +57,6 @@ from pysedna.sedna.status.snapshot import (
 
 LIMIT = 1000
 EDGE = "node-role.kubernetes.io/edge"
-SUSPENDED = "Suspended"  # the type of a condition, and also the reason with which a job with a parallelism of 0 waits
 ENDS: Mapping[str, State] = {"Succeeded": "succeeded", "Failed": "failed"}
 ROLES = {
     "aggregation": "aggregator",
@@ -286,7 +286,7 @@ def _state(status: Mapping[str, Any], conditions: Sequence[Condition], created: 
     if suspended.status == "True":
         return "suspended", suspended.since or created
     since = max(running.since, suspended.since) or created  # a job that was resumed starts anew
-    if running.reason == SUSPENDED:
+    if running.reason == SUSPENDED:  # the job has a parallelism of 0
         return "suspended", since
     return "running" if running.status == "True" or STILL_SERVES in running.message else "starting", since
 

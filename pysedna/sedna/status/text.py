@@ -9,13 +9,12 @@ from collections.abc import Iterator, Sequence
 from textwrap import wrap
 
 from informers.objects import unix_time
+from pysedna.printable import printable
 from pysedna.sedna.status.rollouts import names_of
 from pysedna.sedna.status.snapshot import Finding, Rollout, Snapshot
 
 LISTED = 10  # maximum number of jobs listed in one finding, and of complete rollouts
 BAR = 40  # the width of a progress bar, in characters
-# Characters that are unsafe to print. Control characters can move the cursor, and bidirectional marks can reorder text.
-_UNSEEN = re.compile("[\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]")
 
 # Matches a command at the end of a paragraph. The command is kept on one line, so that it can be copied.
 _LAST_COMMAND = re.compile(r"(?<=: )(pysedna|kubectl|journalctl) .*$")
@@ -46,13 +45,13 @@ def _finding(finding: Finding, rollout: Rollout | None, now: float, width: int) 
     more = len(finding.jobs) - LISTED
     jobs = [" ".join(job.split("/", 1)) for job in finding.jobs[:LISTED]] + ([f"{more} more"] if more > 0 else [])
     paragraphs = [finding.message, f"Affects {', '.join(jobs)}" if jobs and not rollout else "", finding.advice]
-    lines = wrap(_sanitize(finding.title) + age, width) + ([] if rollout is None else _progress(rollout, width))
+    lines = wrap(printable(finding.title) + age, width) + ([] if rollout is None else _progress(rollout, width))
     for paragraph in filter(None, paragraphs):
-        whole = _LAST_COMMAND.sub(lambda found: found[0].replace(" ", "\xa0"), _sanitize(paragraph))
+        whole = _LAST_COMMAND.sub(lambda found: found[0].replace(" ", "\xa0"), printable(paragraph))
         lines += _indented(whole, width)
     lines.append(_command(finding.command))
     for remedy in finding.remedies:
-        lines += [f"  {_sanitize(remedy.purpose)}:", _command(remedy.command)]
+        lines += [f"  {printable(remedy.purpose)}:", _command(remedy.command)]
     return "\n".join(lines).replace("\xa0", " ")
 
 
@@ -60,7 +59,7 @@ def _rollouts(rollouts: Sequence[Rollout], now: float, width: int) -> Iterator[s
     """Yield an entry for each running rollout, and then one paragraph with a line for each complete rollout."""
     complete = []
     for rollout in rollouts:
-        name = _sanitize(f"Model {rollout.model} in {rollout.namespace}")
+        name = printable(f"Model {rollout.model} in {rollout.namespace}")
         if rollout.phase == "Complete":
             complete.append(wrap(f"{name}: {_tally(rollout)}", width, subsequent_indent="  ", break_on_hyphens=False))
         else:
@@ -86,7 +85,7 @@ def _tally(rollout: Rollout) -> str:
     parts = [f"{rollout.updated} of {_count(rollout.sites, 'site')} updated"]
     parts += [f"{number} {words}" for number, words in groups if number]
     parts += [f"{len(names)} {reason} ({names_of(names)})" for reason, names in rollout.left_out.items()]
-    return _sanitize(f"{', '.join(parts)}; {rollout.serving} serving")
+    return printable(f"{', '.join(parts)}; {rollout.serving} serving")
 
 
 def _indented(text: str, width: int) -> list[str]:
@@ -94,7 +93,7 @@ def _indented(text: str, width: int) -> list[str]:
 
 
 def _command(words: Sequence[str]) -> str:
-    return f"  $ {shlex.join(map(_sanitize, words))}"
+    return f"  $ {shlex.join(map(printable, words))}"
 
 
 def duration(seconds: float) -> str:
@@ -108,7 +107,3 @@ def duration(seconds: float) -> str:
 
 def _count(number: int, singular: str) -> str:
     return f"{number} {singular}{'' if number == 1 else 's'}"
-
-
-def _sanitize(text: str) -> str:
-    return _UNSEEN.sub("?", text)
