@@ -167,7 +167,7 @@ def test_a_new_inference_pod_gets_the_original_that_an_earlier_manager_has_recor
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     scene = LearningScene(monkeypatch.setattr)
-    scene.cluster = world.Cluster(objects=json.loads((SAMPLES.parents[1] / "originals/learning.json").read_text()))
+    scene.cluster = world.Cluster(objects=sample("deployed-original"))
     scene.manager = world.HandManager(scene.cluster, [incremental_learning.setup], recorder=scene.recorder)
     scene.restart_manager()
     scene.until(lambda: "a-inference-0" in scene.pods(), 60)
