@@ -63,8 +63,6 @@ def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
         return list(_end_findings(job, now))
     if job.paused:  # the conditions of a paused job are not updated, so only its pods are examined
         return [_pause(job), *(finding for worker in job.workers for finding in _worker(job, worker, nodes, now))]
-    if job.state == "suspended":
-        return []
     found = [
         finding for condition in job.conditions if condition.type in _PROBLEMS for finding in _condition(job, condition)
     ]
@@ -120,7 +118,7 @@ def _condition(job: Job, condition: Condition) -> Iterator[Finding]:
     if shared:
         yield from shared
         return
-    title = f"{job.name} cannot start" if job.state == "starting" else f"{job.name} runs, but not as its spec says"
+    title = f"{job.name} runs, but not as its spec says" if job.state == "running" else f"{job.name} cannot start"
     advice = "Correct the job's spec." if condition.reason in _SPEC else _ADVICE.get(condition.reason, SEE_EVENTS)
     yield job_finding(job, title, condition.message, advice, since=condition.since)
 

@@ -50,6 +50,25 @@ def test_a_change_of_parallelism_replaces_no_worker(scene: BatchScene) -> None:
     assert scene.cluster.find(world.POD, "reid-reid-0") == first
 
 
+@pytest.mark.parametrize("completions", [{}, {"completions": 3}])
+def test_a_parallelism_of_zero_loses_no_work(scene: BatchScene, completions: dict[str, int]) -> None:
+    scene.job(parallelism=3, **completions)
+    scene.end("reid-reid-0", "Succeeded")
+    before = scene.cluster.all(world.POD)
+    for parallelism in (0, 3):
+        scene.cluster.patch(REID, "reid", {"spec": {"parallelism": parallelism}})
+        scene.settle()
+        assert scene.cluster.all(world.POD) == before
+    assert scene.status["succeeded"] == 1
+
+
+def test_a_job_whose_old_pods_still_run_after_a_mistaken_edit_is_not_suspended(scene: BatchScene) -> None:
+    scene.job(completions=3, parallelism=2)
+    scene.cluster.patch(REID, "reid", {"spec": {"template": {"spec": {"restartPolicy": "Always"}}}})
+    scene.settle()
+    assert (scene.status["active"], scene.condition("Running")["reason"]) == (2, "WorkersStarting")
+
+
 def test_a_worker_is_tried_again_until_pods_have_failed_more_often_than_the_limit_allows(scene: BatchScene) -> None:
     scene.job(backoffLimit=2)
     scene.end("reid-reid-0", "Failed")

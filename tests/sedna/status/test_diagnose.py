@@ -336,7 +336,7 @@ def test_a_paused_job_is_reported_as_that_and_not_as_overdue() -> None:
     "conditions",
     [
         [condition("Suspended", age=9000)],
-        [condition("Running", "False", age=9999), condition("Pending", message="x"), condition("Suspended", age=9000)],
+        [condition("Running", "False", age=9999), condition("Suspended", age=9000)],
         [condition("Running", "False", age=9000, reason="Suspended")],  # parallelism is 0
     ],
 )
@@ -344,6 +344,11 @@ def test_a_suspended_job_is_neither_a_problem_nor_overdue(conditions: list[dict[
     suspended = seen(job("defects", *conditions, age=99999))
     assert (suspended.state, suspended.since) == ("suspended", ago(9000))
     assert diagnose(snapshot(suspended), NOW) == []
+
+
+def test_a_mistake_in_the_spec_of_a_suspended_job_is_a_problem() -> None:
+    invalid = job("defects", condition("Pending", reason="InvalidSpec", message="x"), condition("Suspended"))
+    assert [finding.title for finding in diagnose(snapshot(seen(invalid)), NOW)] == ["defects cannot start"]
 
 
 @pytest.mark.parametrize(("age", "titles"), [(5, []), (900, ["defects has not started yet"])])
