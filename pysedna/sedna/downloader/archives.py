@@ -50,6 +50,7 @@ class _Link(NamedTuple):
     name: str
     target: str  # a hard link names a path from the top of the archive, and a symbolic link a path from its own folder
     is_hard: bool = False
+    is_optional: bool = False  # left out if it leads to no file of the archive
 
 
 def is_archive(name: str) -> bool:
@@ -141,9 +142,12 @@ def _with_copies(members: Iterable[_Member | _Link]) -> Iterator[_Member]:
     """
     copies: dict[str, _Member] = {}  # says how to copy each of the files so far
     targets: dict[str, str] = {}  # of the links that wait for the end
+    optional: set[str] = set()
     for member in members:
         name = posixpath.normpath(member.name)
         if isinstance(member, _Link):
+            if member.is_optional:
+                optional.add(name)
             folder = "" if member.is_hard else posixpath.dirname(name)
             target = posixpath.normpath(posixpath.join(folder, member.target))
             if not (member.is_hard and target in copies):
@@ -163,11 +167,12 @@ def _with_copies(members: Iterable[_Member | _Link]) -> Iterator[_Member]:
         while target in targets:
             chain.append(target)
             target = targets.pop(target)
-        if target not in copies:
+        if target in copies:
+            for link in chain:
+                copies[link] = copies[target]
+                yield copies[target]._replace(name=link)
+        elif name not in optional:
             raise _unsupported(name)
-        for link in chain:
-            copies[link] = copies[target]
-            yield copies[target]._replace(name=link)
 
 
 def _unsupported(name: str) -> tarfile.TarError:
@@ -185,12 +190,12 @@ def _tar_members(archive: Path) -> Iterator[_Member | _Link]:
                 yield _Member(member.name, content, member.size, bool(member.mode & stat.S_IXUSR))
             else:
                 raise _unsupported(member.name)
-        # `tarfile` takes a damaged header for the end of the archive, and does not read up to the checksum of gzip.
+        # `tarfile` takes a damaged or missing header for the end, and does not read up to the checksum of gzip.
         rest = tar.fileobj
         assert rest is not None
         rest.seek(tar.offset)
-        if any(rest.read(tarfile.BLOCKSIZE)):
-            raise tarfile.TarError("a header is damaged")
+        if rest.read(tarfile.BLOCKSIZE) != bytes(tarfile.BLOCKSIZE):
+            raise tarfile.TarError("a header is damaged, or the end of the archive is missing")
         while rest.read(_CHUNK):
             pass
 
@@ -207,6 +212,6 @@ def _zip_members(archive: Path) -> Iterator[_Member | _Link]:
                 yield _Member(name, None)
             elif stat.S_ISLNK(mode):
                 with zip.open(member) as target:
-                    yield _Link(name, target.read(_MAX_PATH).decode(errors="backslashreplace"))
+                    yield _Link(name, target.read(_MAX_PATH).decode(errors="backslashreplace"), is_optional=True)
             else:
                 yield _Member(name, zip.open(member), member.file_size, bool(mode & stat.S_IXUSR))

@@ -11,9 +11,9 @@ missing. The functions here do no I/O of their own.
 from __future__ import annotations
 
 import os
-from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
-from itertools import takewhile
+from itertools import accumulate
 from typing import NamedTuple
 
 from pysedna.sedna.downloader.outcome import DownloadError, Failure, UnreachableError
@@ -56,8 +56,8 @@ def find(keys: Collection[str], list_page: ListPage) -> Iterator[tuple[str, list
     """Yield each key with the files that it selects, in the order of the keys.
 
     An index may have many thousands of entries, and the bucket may have millions of other objects. So we request a page
-    that starts at the next entry, and use that page for all entries that it has as keys. Any other entry gets a request
-    of its own.
+    that starts at the next entry, and use that page for all entries whose objects it has. Any other entry gets a
+    request of its own.
     """
     waiting = set(keys)
     common = os.path.commonprefix([*waiting])  # noqa: RUF071 - a prefix may end in the middle of a name
@@ -65,12 +65,13 @@ def find(keys: Collection[str], list_page: ListPage) -> Iterator[tuple[str, list
     reached: str | None = ""  # the end of the latest page, or None if that page has reached the end of the bucket
     for key in sorted(waiting):
         if key not in known and len(waiting) > 1 and reached is not None and key > reached:
-            page = list_page(common, key[:-1] if key != common else "")
-            known |= _found_in(page, waiting)
+            marker = key[:-1] if key != common else ""
+            page = list_page(common, marker)
+            known |= _found_in(page, marker, waiting)
             reached = page.next_marker
         if (items := known.pop(key, None)) is None:
             items = _candidates(key, list_page)
-            if any(item.key == key for item in items):
+            if items:
                 reached = ""  # the page has missed an object, so the next entries may be elsewhere in the list too
         waiting.remove(key)
         yield key, select(key, items)
@@ -82,15 +83,19 @@ def check_count(count: int) -> None:
         raise DownloadError(Failure.INCOMPLETE, f"the URL selects more than {MAX_OBJECTS} objects")
 
 
-def _found_in(page: Page, keys: Collection[str]) -> dict[str, list[Item]]:
-    """Return the objects that start with each of `keys`, for those keys whose objects are all on this page."""
-    items = sorted(page.items)
+def _found_in(page: Page, marker: str, keys: Collection[str]) -> dict[str, list[Item]]:
+    """Return the objects that start with each of `keys`, for those keys whose objects are all on this page.
 
-    def starting_with(key: str) -> list[Item]:
-        return list(takewhile(lambda item: item.key.startswith(key), items[bisect_left(items, (key,)) :]))
-
-    on_page = (item.key for item in items if item.key in keys)
-    return {key: starting_with(key) for key in on_page if not (page.next_marker or "").startswith(key)}
+    In either order, the objects with one prefix follow each other. So they are all on the page unless the page begins
+    or ends among them. `marker` is the key after which the page begins.
+    """
+    cut = {*accumulate(marker), *accumulate(page.next_marker or "")}
+    found = defaultdict(list)
+    for item in sorted(page.items):
+        for prefix in accumulate(item.key):
+            if prefix in keys and prefix not in cut:
+                found[prefix].append(item)
+    return found
 
 
 def _candidates(key: str, list_page: ListPage) -> list[Item]:

@@ -89,14 +89,23 @@ def test_a_zip_is_unpacked_as_with_unzip(tmp_path: Path, content: bytes, expecte
         assert tree(tmp_path / "ours") == tree(tmp_path / "theirs")
 
 
-@pytest.mark.parametrize(
-    "content",
-    [zip_of(WINDOWS, {"..\\outside": b"1"}), zip_of(UNIX, {"l": b"../m.zip"}, {"l": stat.S_IFLNK})],
-    ids=["backslashes", "a link"],
-)
-def test_a_zip_cannot_lead_out_of_the_directory(tmp_path: Path, content: bytes) -> None:
+def test_a_zip_cannot_lead_out_of_the_directory(tmp_path: Path) -> None:
     with pytest.raises(DownloadError):
-        unpacked(tmp_path, "m.zip", content)
+        unpacked(tmp_path, "m.zip", zip_of(WINDOWS, {"..\\outside": b"1"}))
+
+
+@pytest.mark.parametrize("target", [b"v3", b"../m.zip", b"/var/log/debug.log"])
+def test_a_link_in_a_zip_is_left_out_unless_it_leads_to_a_file_of_the_archive(tmp_path: Path, target: bytes) -> None:
+    content = zip_of(UNIX, {"v3/m": b"1", "latest": target}, {"latest": stat.S_IFLNK})
+    assert unpacked(tmp_path, "m.zip", content) == {"v3/m": b"1"}
+    assert not (tmp_path / "ours/latest").exists()
+
+
+@pytest.mark.parametrize("compress", [bytes, gzip.compress])
+def test_a_tar_that_is_cut_between_two_members_is_an_error(tmp_path: Path, compress: Any) -> None:
+    whole = gzip.decompress(tar_of(("a", b"1"), ("b", b"2")))
+    with pytest.raises(DownloadError, match="end of the archive is missing"):
+        unpacked(tmp_path, "m.tar", compress(whole[: 2 * tarfile.BLOCKSIZE]))
 
 
 @pytest.mark.parametrize("name", ["best.pth.tar", "checkpoint.TAR"])

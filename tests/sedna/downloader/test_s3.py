@@ -180,8 +180,9 @@ def test_a_key_is_a_prefix_and_archives_are_unpacked_beside_it(
         ({"owl/m": b"current"}, "owl.tgz"),
         ({"owl/m": b"current"}, "owl/old.tgz"),
         ({"owl.tgz": tar({"owl/m": b"current"})}, "owl_backup.tgz"),
+        ({"owl/model.tgz": tar({"owl/m": b"current"})}, "owl/model_backup.tgz"),
     ],
-    ids=["a similar name", "the same name", "in the folder", "two archives"],
+    ids=["a similar name", "the same name", "in the folder", "two archives", "two archives in the folder"],
 )
 def test_a_backup_does_not_replace_the_model_also_offline(
     store: Store, site: Site, others: dict[str, bytes], backup: str

@@ -72,10 +72,11 @@ def test_each_entry_gets_its_objects_whatever_the_order_and_the_pages(
 
 
 @pytest.mark.parametrize("order", [str, by_folder])
-def test_an_index_needs_about_one_request_for_each_page_of_samples(order: Callable[[str], Any]) -> None:
-    keys = [f"{folder}/{number:03}.jpg" for folder in ("cat", "cat-2", "dog") for number in range(700)]
-    bucket = Bucket(keys, order)
-    assert bucket.find(*keys) == {key: [key] for key in keys}
+@pytest.mark.parametrize("rest", ["", ".jpg", "/frame.jpg"], ids=["keys", "stems", "folders"])
+def test_an_index_needs_about_one_request_for_each_page_of_samples(order: Callable[[str], Any], rest: str) -> None:
+    keys = [f"{folder}/{number:03}" for folder in ("cat", "cat-2", "dog") for number in range(700)]
+    bucket = Bucket([key + rest for key in keys], order)
+    assert bucket.find(*keys) == {key: [key + rest] for key in keys}
     assert bucket.requests <= 6
 
 
