@@ -91,12 +91,12 @@ class Config:
             raise ElectionConfigError(
                 f"lease_duration must be at most {_MAX_LEASE_DURATION}, not {self.lease_duration}"
             )
-        if not self.renew_deadline < self.lease_duration:
+        if not stops_in_time(self):
             raise ElectionConfigError(
                 f"renew_deadline must be below lease_duration: {self.renew_deadline} is not below {self.lease_duration}"
                 ", so two leaders could act at the same time"
             )
-        if not self.retry_period < self.renew_deadline:
+        if not renews_in_time(self):
             raise ElectionConfigError(
                 f"retry_period must be below renew_deadline: {self.retry_period} is not below {self.renew_deadline}, "
                 "so the lease could not be renewed in time"
@@ -115,7 +115,7 @@ class Config:
         :param stall: the longest pause of the process around its deadline, in seconds
         :param exit_time: the number of seconds for which the worker can still have effects after it was asked to stop
         """
-        ordered = self.retry_period < self.renew_deadline < self.lease_duration
+        ordered = renews_in_time(self) and stops_in_time(self)
         return ordered and self.margin(drift=drift, stall=stall, exit_time=exit_time) >= 0
 
     def margin(self, *, drift: float = 0.0, stall: float = 0.0, exit_time: float = 0.0) -> float:
@@ -157,6 +157,16 @@ class Config:
         _check_time("latency", latency)
         polls = 2 * self.retry_period * (1 + self.jitter)
         return (self.lease_duration + polls) / (1 - drift) + 3 * latency
+
+
+def renews_in_time(config: Config) -> bool:
+    """Return whether a healthy leader renews the lease before its renew deadline passes."""
+    return config.retry_period < config.renew_deadline
+
+
+def stops_in_time(config: Config) -> bool:
+    """Return whether a leader that cannot renew stops before the lease expires, without pauses and clock errors."""
+    return config.renew_deadline < config.lease_duration
 
 
 def _check_share(name: str, value: float) -> None:

@@ -161,9 +161,11 @@ function summary(run) {
   else if (changes.length) story = changes.map(move => `${move.who} ${move.text}`).join(", ");
   const vacant = total(value => value === 0), overlap = total(value => value > 1), stale = count("stale act");
   const results = vacant ? [`no leader for ${vacant} s`] : [];
-  results.push(overlap ? `more than one leader for ${overlap} s` : "never more than one leader");
+  if (run.names.length > 1) {
+    results.push(overlap ? `more than one leader for ${overlap} s` : "never more than one leader");
+  }
   if (stale) results.push(`${stale} ${stale === 1 ? "action" : "actions"} by an old leader`);
-  return `${story}: ${results.join(", ")}.`;
+  return results.length ? `${story}: ${results.join(", ")}.` : `${story}.`;
 }
 
 function longestPause(run) {
@@ -171,17 +173,34 @@ function longestPause(run) {
   return Math.max(0, ...pauses.map(span => span.end - span.start));
 }
 
+const KEEPS_STOPPING = "a healthy leader keeps stopping, because the retry period is not below the renew deadline";
+const LATE_DEADLINE = "the renew deadline is not below the lease duration";
+
+const renewsInTime = ({retry, renew}) => retry < renew;
+const stopsInTime = ({renew, lease}) => renew < lease;
+
 function safety(run) {
   const speeds = run.rates.map(([rate, unit]) => rate / unit), fast = Math.max(...speeds), slow = Math.min(...speeds);
-  const pause = longestPause(run), ordered = run.renew < run.lease, causes = [];
+  const pause = longestPause(run), alone = run.names.length === 1, renews = renewsInTime(run), stops = stopsInTime(run);
   const margin = Math.floor(Math.round((run.lease / fast - run.renew / slow - pause) * 1e6) / 1e6 * 10) / 10;
-  const overlap = margin ? `for up to ${number(-margin)} s` : "after the shortest pause";
-  if (ordered && margin >= 0) return `Safe with a margin of ${number(margin)} s for further pauses and clock errors.`;
-  if (!ordered) causes.push("the renew deadline is not below the lease duration");
-  if (pause) causes.push(`a process pauses for ${pause} s`);
-  if (fast > slow) causes.push(`one clock runs ${number(100 * (fast / slow) - 100)}% faster than another`);
-  return `Unsafe${ordered ? " although the renew deadline is below the lease duration" : ""}: `
-    + `leaders can overlap ${overlap}, because ${causes.join(" and ")}.`;
+
+  function overlapRisk() {
+    const overlap = margin ? `for up to ${number(-margin)} s` : "after the shortest pause";
+    const causes = stops ? [] : [LATE_DEADLINE];
+    if (pause) causes.push(`a process pauses for ${pause} s`);
+    if (fast > slow) causes.push(`one clock runs ${number(100 * (fast / slow) - 100)}% faster than another`);
+    return `leaders can overlap ${overlap}, because ${causes.join(" and ")}`;
+  }
+
+  const risks = renews ? [] : [KEEPS_STOPPING];
+  if (!alone && (margin < 0 || !stops)) risks.push(overlapRisk());
+  else if (!stops) risks.push(`a real elector rejects these durations, because ${LATE_DEADLINE}`);
+  if (risks.length) {
+    const although = renews && stops ? " although the renew deadline is below the lease duration" : "";
+    return `Unsafe${although}: ${risks.join(". Also, ")}.`;
+  }
+  if (alone) return "Safe with a single replica, but no other replica can take over.";
+  return `Safe with a margin of ${number(margin)} s for further pauses and clock errors.`;
 }
 
 const number = value => String(Math.floor(value * 10 + 0.5) / 10);

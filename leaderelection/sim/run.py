@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from fractions import Fraction
 from typing import Generic, NamedTuple, TypeVar
 
-from leaderelection.config import Config
+from leaderelection.config import Config, renews_in_time, stops_in_time
 
 T = TypeVar("T")
 
@@ -25,6 +25,9 @@ EFFECTS = {
 
 For example, the event "connected" sets the flag "cut" to False.
 """
+
+_KEEPS_STOPPING = "a healthy leader keeps stopping, because the retry period is not below the renew deadline"
+_LATE_DEADLINE = "the renew deadline is not below the lease duration"
 
 
 class SimEvent(NamedTuple):
@@ -158,10 +161,11 @@ class SimRecording:
         overlap = sum(span.length for span in self.leaders() if span.value > 1)
         stale = sum(entry.what == "stale act" for entry in self.log)
         results = [f"no leader for {vacant} s"] if vacant else []
-        results.append(f"more than one leader for {overlap} s" if overlap else "never more than one leader")
+        if len(self.names) > 1:
+            results.append(f"more than one leader for {overlap} s" if overlap else "never more than one leader")
         if stale:
             results.append(f"{stale} {'action' if stale == 1 else 'actions'} by an old leader")
-        return f"{story}: {', '.join(results)}."
+        return f"{story}: {', '.join(results)}." if results else f"{story}."
 
     def longest_pause(self) -> int:
         """Return the length of the longest uninterrupted pause of any process, in seconds."""
@@ -177,23 +181,32 @@ class SimRecording:
         return round(self.config.margin(drift=drift, stall=self.longest_pause() * unit) / unit, 6)
 
     def safety(self) -> str:
-        """Return a sentence that says whether two leaders can overlap with these durations, pauses and clock rates.
+        """Return a verdict on these durations, pauses and clock rates, which names each risk and its causes.
 
-        The sentence describes the worst case, so it might report a risk even if no leaders overlapped in this run.
+        The verdict describes the worst case, so it might report a risk even if no leaders overlapped in this run.
         """
-        margin, pause = math.floor(self.margin() * 10) / 10, self.longest_pause()
-        ordered = self.config.renew_deadline < self.config.lease_duration
-        if ordered and margin >= 0:
-            return f"Safe with a margin of {number(margin)} s for further pauses and clock errors."
+        margin, alone = math.floor(self.margin() * 10) / 10, len(self.names) == 1
+        renews, stops = renews_in_time(self.config), stops_in_time(self.config)
+        risks = [] if renews else [_KEEPS_STOPPING]
+        if not alone and (margin < 0 or not stops):
+            risks.append(self._overlap_risk(margin))
+        elif not stops:
+            risks.append(f"a real elector rejects these durations, because {_LATE_DEADLINE}")
+        if risks:
+            although = " although the renew deadline is below the lease duration" if renews and stops else ""
+            return f"Unsafe{although}: {'. Also, '.join(risks)}."
+        if alone:
+            return "Safe with a single replica, but no other replica can take over."
+        return f"Safe with a margin of {number(margin)} s for further pauses and clock errors."
+
+    def _overlap_risk(self, margin: float) -> str:
+        pause = self.longest_pause()
         overlap = f"for up to {number(-margin)} s" if margin else "after the shortest pause"
-        causes = [] if ordered else ["the renew deadline is not below the lease duration"]
+        causes = [] if stops_in_time(self.config) else [_LATE_DEADLINE]
         causes += [f"a process pauses for {pause} s"] if pause else []
         ratio = float(max(self.rates)) / float(min(self.rates))
         causes += [f"one clock runs {number(100 * ratio - 100)}% faster than another"] if ratio > 1 else []
-        return (
-            f"Unsafe{' although the renew deadline is below the lease duration' if ordered else ''}: "
-            f"leaders can overlap {overlap}, because {' and '.join(causes)}."
-        )
+        return f"leaders can overlap {overlap}, because {' and '.join(causes)}"
 
     def _spans(self, describe: Callable[[dict[str, set[str]]], T]) -> list[Span[T]]:
         flags: dict[str, set[str]] = {name: set() for name in self.names}

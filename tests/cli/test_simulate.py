@@ -41,6 +41,13 @@ def test_the_exit_code_tells_whether_leaders_overlapped(arguments: str, code: in
     assert summary in output
 
 
+def test_a_retry_period_above_the_deadline_is_called_unsafe_and_the_run_is_still_shown() -> None:
+    code, output = run("--renew", "5", "--retry", "10")
+    assert code == 0
+    assert "Unsafe: a healthy leader keeps stopping, because the retry period is not below" in output
+    assert "\nc1  ###" in output
+
+
 def test_json_has_the_counters_and_the_log() -> None:
     result = json.loads(run("unsafe", "--json")[1])
     assert (result["overlap"], result["holder"]) == (4, "c2")

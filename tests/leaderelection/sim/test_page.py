@@ -4,6 +4,7 @@ import json
 import random
 import shlex
 from fractions import Fraction
+from itertools import product
 from pathlib import Path
 
 import pytest
@@ -55,6 +56,8 @@ def scenarios(count: int) -> list[Scenario]:
 def test_the_page_simulates_and_draws_like_python(browser: Browser, tmp_path: Path) -> None:
     show(browser, tmp_path / "page.html", CUT.html())
     cases = scenarios(200)
+    for durations, replicas in product(product((2, 3, 4), repeat=3), (1, 2)):  # every order of the three durations
+        cases.append(Scenario(SimConfig(*durations), (Fraction(1),) * replicas, ()))
     results = browser.run(
         f"{json.dumps([case.settings() for case in cases])}.map(settings => simulate(settings, duration(settings)))"
         ".map(run => [run.log, summary(run), safety(run), svg(run)])"

@@ -72,6 +72,41 @@ def test_the_text_warns_of_pauses_and_clocks_even_if_the_durations_are_in_order(
     assert scenario(**arguments).run().timeline().text().splitlines()[2] == safety
 
 
+KEEPS_STOPPING = "Unsafe: a healthy leader keeps stopping, because the retry period is not below the renew deadline."
+
+
+@pytest.mark.parametrize(
+    ("config", "safety"),
+    [
+        (SimConfig(15, 5, 10), KEEPS_STOPPING),
+        (SimConfig(15, 10, 10), KEEPS_STOPPING),
+        (
+            SimConfig(5, 8, 10),
+            f"{KEEPS_STOPPING} Also, leaders can overlap for up to 3 s, because the renew deadline is not below the "
+            "lease duration.",
+        ),
+    ],
+)
+def test_a_retry_period_that_is_not_below_the_deadline_is_named_with_its_effect(config: SimConfig, safety: str) -> None:
+    assert timeline(config).safety() == safety
+
+
+@pytest.mark.parametrize("replicas", [1, 2])
+def test_exactly_the_durations_that_an_elector_accepts_are_called_safe(replicas: int) -> None:
+    for durations in product((1, 2, 3, 4), repeat=3):
+        config = SimConfig(*durations)
+        verdict = Scenario(config, (Fraction(1),) * replicas, ()).run().timeline().safety()
+        assert verdict.startswith("Safe") == config.safe(), durations
+
+
+@pytest.mark.parametrize("renew", [1, 10, 20])
+def test_a_single_replica_is_not_said_to_overlap(renew: int) -> None:
+    alone = Scenario(SimConfig(renew_deadline=renew), (Fraction(1),), (Fault("paused", "c1", 7, 40),))
+    text = alone.run().timeline().text()
+    assert "overlap" not in text
+    assert "more than one leader" not in text
+
+
 def test_a_reelected_leader_is_not_reported_as_a_leader_change() -> None:
     simulation = Simulation(SimConfig(renew_deadline=5, retry_period=10), "c1", "c2")
     simulation.tick(40)
