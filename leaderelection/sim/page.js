@@ -2,7 +2,7 @@
 //
 // `updates` maps each control to a function that makes the control display its current value. After each change, `draw`
 // runs the simulation again and calls all of these functions. If `shown` is a recorded run, the page has only one
-// timeline, and the user can only move through time.
+// timeline, and the user can only move through time. Otherwise the page's address holds the settings.
 "use strict";
 
 const $ = (selector, root = document) => root.querySelector(selector);
@@ -17,13 +17,16 @@ const EXAMPLES = {
 
 const recorded = "log" in shown;
 const updates = new Map();
-let state;
+const initial = recorded ? null
+  : {...DEFAULTS, lease: shown.lease, retry: shown.retry, deadlines: compared(shown), rates: shown.rates,
+    faults: shown.faults};
+let state, nextSave;
 let runs = recorded ? [shown] : [null, null], end = shown.end;
 let now = Infinity, playing = false, frameTime = 0;
 
 /** Return two renew deadlines to compare, including the given one: one below the lease duration, and one not below. */
 function compared({lease, renew}) {
-  return renew < lease ? [renew, lease + 5] : [Math.max(1, Math.floor(lease * 2 / 3)), renew];
+  return stopsInTime({lease, renew}) ? [renew, lease + 5] : [Math.max(1, Math.floor(lease * 2 / 3)), renew];
 }
 
 // -- controls ---------------------------------------------------------------------------------------------------------
@@ -64,16 +67,21 @@ function handle(fault, side, timeline) {
   // All timelines have the same handles, so only the first timeline's are exposed to the keyboard and screen readers.
   if (timeline > 0) Object.assign(input, {tabIndex: -1, ariaHidden: "true"});
   updates.set(input, () => {
-    const row = faultsOf(runs[timeline]).findIndex(({kind, name}) => kind === fault.kind && name === fault.name);
     const words = {cut: {start: "is cut off", end: "is connected again"}, paused: {start: "is paused", end: "resumes"}};
-    input.hidden = row < 0;
-    input.style.top = `${22 + FAULT * row}px`;
+    input.style.top = `${22 + FAULT * state.faults.indexOf(fault)}px`;
     input.max = end;
     input.value = fault[side] ?? end;
     input.ariaLabel = `${fault.name} ${words[fault.kind][side]}`;
     input.ariaValueText = fault[side] === null ? "never" : `at ${fault[side]} s`;
   });
   return input;
+}
+
+/** Return the faults to draw. Each fault that has handles gets its own row, where no other handle covers its label. */
+function drawnFaults(run) {
+  if (recorded) return faultsOf(run);
+  return state.faults.map(({kind, name, start, end}) =>
+    ({kind, name, spans: [{start: Math.min(start, run.end), end: Math.min(end ?? Infinity, run.end)}]}));
 }
 
 function faultRow(fault) {
@@ -99,11 +107,12 @@ function timeline(index) {
   });
   updates.set(section, () => {
     if (!picture.clientWidth) return;  // the page is in a hidden frame, and gets a resize event when it is shown
-    const run = runs[index], width = picture.clientWidth, edges = frame(run, width), verdict = safety(run);
+    const run = runs[index], width = picture.clientWidth, faults = drawnFaults(run);
+    const edges = frame(run, width, faults), verdict = safety(run);
     $(".summary", section).textContent = summary(run);
     $(".safety", section).textContent = verdict;
     $(".safety", section).classList.toggle("unsafe", verdict.startsWith("Unsafe"));
-    $(".drawing", section).innerHTML = svg(run, width);
+    $(".drawing", section).innerHTML = svg(run, width, faults);
     for (const edge of ["left", "top", "bottom"]) section.style.setProperty(`--${edge}`, `${edges[edge]}px`);
     $("code", section).textContent = command(run);
     const entries = run.log.filter(([, , what]) => what !== "renews");
@@ -137,6 +146,8 @@ function change(settings) {
   state.faults = state.faults.filter(fault => names.includes(fault.name));
   document.querySelectorAll(".handles").forEach((handles, index) => handles.replaceChildren(
     ...state.faults.flatMap(fault => [handle(fault, "start", index), handle(fault, "end", index)])));
+  $("#add").hidden = state.faults.length >= MOST_FAULTS;
+  $("#notice").hidden = true;
   $("#faults").replaceChildren(...state.faults.map(faultRow));
   $("#clocks").replaceChildren(...state.rates.map((_, index) => slider(`c${index + 1}`, " %", [50, 200],
     () => Math.round(100 * state.rates[index][0] / state.rates[index][1]),
@@ -149,12 +160,91 @@ function draw({keepAxis = false} = {}) {
     const settings = state.deadlines.map(renew => ({...state, renew}));
     if (!keepAxis) end = Math.max(...settings.map(duration));
     runs = settings.map(one => simulate(one, end));
+    if (!keepAxis) save();
   }
   for (const [control, update] of updates) {
     if (control.isConnected) update();
     else updates.delete(control);
   }
   show(now);
+}
+
+// -- the address ------------------------------------------------------------------------------------------------------
+
+// The fragment of the address holds the settings, so that a reload or a link shows them again:
+//
+//   #lease=15&retry=2&renew=10,20&rates=1/1,3/2&faults=cut:c1:6-32,paused:c2:40
+//
+// Anyone can write a link, so `fromLink` checks every value, and limits the work that the simulation takes.
+
+const MOST_REPLICAS = 9, MOST_FAULTS = 100;
+// Twice the limit of the command line, which leaves room to change the longest scenario that the command accepts.
+const LONGEST = 7200;
+
+function toLink({lease, retry, deadlines, rates, faults}) {
+  const clocks = rates.map(rate => rate.map(BigInt).join("/"));  // a BigInt is never printed with an exponent
+  const periods = faults.map(({kind, name, start, end}) => `${kind}:${name}:${start}${end === null ? "" : `-${end}`}`);
+  return `#lease=${lease}&retry=${retry}&renew=${deadlines}&rates=${clocks}&faults=${periods}`;
+}
+
+/**
+ * Return the settings in a fragment. Settings that the fragment does not mention are taken from `defaults`.
+ * Throw a RangeError that says what was expected if a setting is invalid.
+ */
+function fromLink(fragment, defaults) {
+  const [given, fallback] = [fragment, toLink(defaults)].map(link => new URLSearchParams(link.slice(1)));
+
+  function check(valid, expected) {
+    if (!valid) throw new RangeError(`expected ${expected}`);
+  }
+  /** Return the groups that `pattern` matches in each item of a comma-separated setting. */
+  function items(key, pattern, [fewest, most], expected) {
+    const text = given.get(key) ?? fallback.get(key);
+    const matches = text ? text.split(",").map(item => item.match(pattern)) : [];
+    check(fewest <= matches.length && matches.length <= most && matches.every(Boolean), `${expected} for "${key}"`);
+    return matches.map(match => match.slice(1));
+  }
+  const seconds = (key, count, expected) => items(key, /^([1-9]\d*)$/, [count, count], expected).flat().map(Number);
+
+  const [lease] = seconds("lease", 1, "whole seconds above 0"), [retry] = seconds("retry", 1, "whole seconds above 0");
+  const deadlines = seconds("renew", 2, "two deadlines such as 10,20");
+  const rates = items("rates", /^(\d{1,100})\/(\d{1,100})$/, [1, MOST_REPLICAS],
+    `1 to ${MOST_REPLICAS} fractions such as 3/2`).map(rate => rate.map(Number));
+  const faults = items("faults", /^(cut|paused):(c[1-9]):(\d+)(?:-(\d+))?$/, [0, MOST_FAULTS],
+    `at most ${MOST_FAULTS} items such as cut:c1:6-32`)
+    .map(([kind, name, start, end]) => ({kind, name, start: Number(start), end: end ? Number(end) : null}));
+
+  check(rates.every(([rate, unit]) => 0.1 <= rate / unit && rate / unit <= 10), "rates from 1/10 to 10");
+  check(faults.every(({name}) => Number(name.slice(1)) <= rates.length), "a rate for each replica that has a fault");
+  check(faults.every(({start, end}) => start < (end ?? Infinity)), "faults that start before they end");
+  const limit = limitOf({lease, retry, renew: Math.max(...deadlines), rates, faults});
+  check(limit <= LONGEST, `a scenario of at most ${LONGEST} simulated seconds`);
+  return {lease, retry, deadlines, rates, faults};
+}
+
+/** Put changed settings into the address. An unchanged page has none, so a reload shows a file that was rewritten. */
+function save() {
+  const link = toLink(state), fragment = link === toLink(initial) ? "" : link;
+  clearTimeout(nextSave);
+  if (location.hash === fragment) return;
+  // Browsers ignore or reject changes of the address that follow each other too quickly, so check again later.
+  nextSave = setTimeout(save, 1000);
+  try {
+    history.replaceState(null, "", location.href.split("#")[0] + fragment);
+  } catch (error) {
+    if (error.name !== "SecurityError") throw error;
+  }
+}
+
+/** Show the settings in the address. If they are invalid, say so and show the settings that the page was made with. */
+function load() {
+  try {
+    change(location.hash ? fromLink(location.hash, initial) : initial);
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    change(initial);
+    Object.assign($("#notice"), {hidden: false, textContent: `The link's settings were ignored: ${error.message}.`});
+  }
 }
 
 // -- time -------------------------------------------------------------------------------------------------------------
@@ -203,7 +293,7 @@ if (recorded) {
   $("#durations").append(
     slider("Lease duration", " s", [1, 60], () => state.lease, value => { state.lease = value; }),
     slider("Retry period", " s", [1, 10], () => state.retry, value => { state.retry = value; }),
-    slider("Replicas", "", [1, 9], () => state.rates.length, count =>
+    slider("Replicas", "", [1, MOST_REPLICAS], () => state.rates.length, count =>
       change({rates: Array.from({length: count}, (_, index) => state.rates[index] ?? [1, 1])})),
   );
   for (const [name, settings] of Object.entries(EXAMPLES)) {
@@ -219,6 +309,6 @@ if (recorded) {
     const start = Math.floor(end * 0.6);
     change({faults: [...state.faults, {kind: "cut", name: `c${Math.min(2, state.rates.length)}`, start, end: null}]});
   });
-  const {lease, retry, rates, faults} = shown;
-  change({...DEFAULTS, lease, retry, deadlines: compared(shown), rates, faults});
+  addEventListener("hashchange", load);
+  load();
 }

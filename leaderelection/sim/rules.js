@@ -90,13 +90,17 @@ function simulate(settings, end) {
   return {lease, renew, retry, names, rates, end, log};
 }
 
-/** Return how many seconds to simulate, so that the run ends shortly after the last change, as in scenario.py. */
-function duration(settings) {
-  const {lease, renew, retry, rates, faults} = settings;
+/** Return the longest time to simulate. By that time, the candidates have reacted to the last fault. */
+function limitOf({lease, renew, retry, rates, faults}) {
   const lastFault = Math.max(0, ...faults.map(fault => fault.end ?? fault.start + 1));
   const reaction = Math.max(lease, renew) + 2 * retry;
   const [rate, unit] = rates.reduce((slow, rate) => rate[0] * slow[1] < slow[0] * rate[1] ? rate : slow, [1, 1]);
-  const limit = Math.max(40, Math.ceil((lastFault * rate + reaction * unit) / (rate * 10)) * 10);
+  return Math.max(40, Math.ceil((lastFault * rate + reaction * unit) / (rate * 10)) * 10);
+}
+
+/** Return how many seconds to simulate, so that the run ends shortly after the last change, as in scenario.py. */
+function duration(settings) {
+  const limit = limitOf(settings);
   const changes = simulate(settings, limit).log.filter(([, , what]) => what !== "renews");
   return Math.min(limit, Math.max(40, Math.ceil((changes.at(-1)[1] + 4) / 10) * 10));
 }
@@ -213,14 +217,15 @@ const escape = text => text.replace(/[&<>"']/g, letter =>
   ({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#x27;"})[letter]);
 
 /** Return the layout in pixels. The time axis spans `left` to `right`, and the candidates' rows `top` to `bottom`. */
-function frame(run, width) {
+function frame(run, width, faults) {
   const letters = Math.min(Math.max(...run.names.map(name => name.length)), Math.floor(width / 30));
-  const top = 22 + FAULT * faultsOf(run).length;
+  const top = 22 + FAULT * faults.length;
   return {left: 16 + 8 * letters, right: width - 14, top, bottom: top + LANE * (run.names.length + 1), letters};
 }
 
-function svg(run, width = 720) {
-  const {left, right, top, bottom, letters} = frame(run, width), parts = [], marks = [];
+/** Return the drawing, with a row at the top for each entry of `faults`. */
+function svg(run, width = 720, faults = faultsOf(run)) {
+  const {left, right, top, bottom, letters} = frame(run, width, faults), parts = [], marks = [];
   const scale = (right - left) / Math.max(run.end, 1), x = time => left + time * scale;
   const text = (x, y, text, attributes = "") =>
     parts.push(`<text x="${number(x)}" y="${y}"${attributes}>${escape(text)}</text>`);
@@ -252,7 +257,7 @@ function svg(run, width = 720) {
   }
 
   function drawFaults() {
-    faultsOf(run).forEach(({kind, name, spans}, index) => {
+    faults.forEach(({kind, name, spans}, index) => {
       const y = 22 + FAULT * index, label = `${name} ${kind === "cut" ? "cut off" : kind}`;
       for (const span of spans) {
         line(kind, span, y);

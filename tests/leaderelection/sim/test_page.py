@@ -168,3 +168,100 @@ def test_the_page_of_a_recorded_run_shows_it_as_it_was(browser: Browser, tmp_pat
     assert browser.run("document.querySelector('h2').textContent") == run.title
     assert "rejected act" in browser.run("document.querySelector('table').textContent")
     assert browser.run("document.querySelector('form').checkVisibility()") is False
+
+
+def reload(browser: Browser) -> None:
+    address = browser.run("location.href")
+    browser.open("about:blank")
+    browser.open(address)
+
+
+def follow_link(browser: Browser, path: Path, fragment: str) -> None:
+    path.write_text(CUT.html(), encoding="utf-8")
+    browser.open(f"{path.as_uri()}#{fragment}")
+
+
+def test_a_reload_keeps_the_settings(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", CUT.html())
+    browser.click("Drift")
+    browser.click("Add a fault")
+    browser.run("document.querySelector('#durations input').focus()")
+    browser.press("ArrowRight")
+    drag_handle(browser, "c1 is cut off", 12)
+    before = browser.run("state"), summaries(browser)
+    reload(browser)
+    assert (browser.run("state"), summaries(browser)) == before
+
+
+def test_a_reload_of_an_unchanged_page_shows_the_rewritten_file(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", CUT.html())
+    (tmp_path / "page.html").write_text(Scenario(SimConfig(30), CUT.rates, ()).html(), encoding="utf-8")
+    reload(browser)
+    assert browser.run("state.lease") == 30
+
+
+def test_a_link_shows_its_scenario_also_in_a_page_that_is_open(browser: Browser, tmp_path: Path) -> None:
+    follow_link(browser, tmp_path / "page.html", "lease=15&retry=10&renew=5,20&rates=1/1,3/2&faults=paused:c2:40")
+    assert browser.run("state") == {
+        "lease": 15,
+        "retry": 10,
+        "deadlines": [5, 20],
+        "rates": [[1, 1], [3, 2]],
+        "faults": [{"kind": "paused", "name": "c2", "start": 40, "end": None}],
+    }
+    assert browser.run("document.querySelector('.unsafe.safety').textContent").startswith("Unsafe: a healthy leader")
+    browser.run("new Promise(done => { addEventListener('hashchange', () => done()); location.hash = 'lease=30'; })")
+    assert browser.run("[state.lease, state.retry]") == [30, 2]
+
+
+@pytest.mark.parametrize(
+    "fragment",
+    [
+        "lease=0",
+        "lease=NaN",
+        "lease=%E0%A4%A",
+        "retry=",
+        "retry=99999999999",
+        pytest.param(f"lease={'9' * 400}", id="infinite"),
+        "renew=10",
+        "rates=",
+        "rates=0/0",
+        "rates=1/1000",
+        pytest.param(f"rates={','.join(['1/1'] * 10)}", id="many replicas"),
+        "faults=cut:c9:6",
+        "faults=cut:c1:6-0",
+        "faults=cut:c1:6-99999999",
+        "faults=cut:<img src=x onerror=console.log(1)>:6",
+        pytest.param(f"faults={','.join(['cut:c1:6'] * 101)}", id="many faults"),
+    ],
+)
+def test_a_link_with_bad_settings_gives_a_working_page_and_says_so(
+    browser: Browser, tmp_path: Path, fragment: str
+) -> None:
+    follow_link(browser, tmp_path / "page.html", fragment)
+    assert "The link's settings were ignored: expected" in browser.run("document.body.innerText")
+    assert summaries(browser)[0] == CUT.run().timeline().summary()
+    browser.click("Pause")
+    assert "more than one leader for 18 s" in summaries(browser)[0]
+    assert "ignored" not in browser.run("document.body.innerText")
+
+
+def test_with_one_replica_the_page_does_not_speak_of_an_overlap(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", Scenario(SimConfig(), (Fraction(1),), CUT.faults).html())
+    text = browser.run("document.body.innerText")
+    assert "overlap" not in text
+    assert "more than one leader" not in text
+
+
+@pytest.mark.parametrize("second", [Fault("cut", "c1", 24, None), Fault("cut", "c1", 12, 18)])
+def test_a_second_fault_on_a_replica_covers_no_label(browser: Browser, tmp_path: Path, second: Fault) -> None:
+    show(browser, tmp_path / "page.html", Scenario(CUT.config, CUT.rates, (*CUT.faults, second)).html())
+    covered = browser.run(
+        """[...document.querySelector('svg').querySelectorAll('text')]
+        .filter(label => label.textContent === 'c1 cut off').map(label => {
+          const {x, y, width, height} = label.getBoundingClientRect();
+          return [0, 0.25, 0.5, 0.75, 1].some(share =>
+            document.elementFromPoint(x + share * width, y + height / 2).tagName === 'INPUT');
+        })"""
+    )
+    assert covered == [False, False]
