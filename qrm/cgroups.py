@@ -21,7 +21,8 @@ from qrm.errors import QrmError
 from qrm.pods import Pod
 
 _CONTAINER = re.compile(r"(?:(?P<kind>[a-z-]+)[-:])?(?P<id>[0-9a-f]{64})(?:\.scope)?")
-_POD = re.compile(r"(?:[a-z-]+-)?pod(?P<uid>[0-9a-f]{8}(?:[-_]?[0-9a-f]{4}){3}[-_]?[0-9a-f]{12})(?:\.slice)?")
+# The systemd driver puts the names of all ancestors before "pod", including the cgroup root, which can have any name.
+_POD = re.compile(r"(?:.+-)?pod(?P<uid>[0-9a-f]{8}(?:[-_]?[0-9a-f]{4}){3}[-_]?[0-9a-f]{12})(?:\.slice)?")
 
 _NO_PROCESSES = (errno.ENOENT, errno.ENODEV, errno.EOPNOTSUPP, errno.ENAMETOOLONG)
 """If reading a cgroup fails with one of these errors, the cgroup is treated as having no processes.

@@ -22,6 +22,7 @@ def container(number: int) -> str:
 
 BURSTABLE = f"kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod{UNDERSCORES}.slice"
 KIND = f"kubelet.slice/kubelet-kubepods.slice/kubelet-kubepods-pod{UNDERSCORES}.slice"
+ROOTS = ("k8s", "1", "my-nodes", "v1.37", "Pool-2.pods")
 LAYOUTS = {
     "cgroupfs, containerd, guaranteed": f"kubepods/pod{UID}/{{}}",
     "cgroupfs, containerd, burstable": f"kubepods/burstable/pod{UID}/{{}}",
@@ -37,6 +38,12 @@ LAYOUTS = {
     "static pod": f"kubepods/burstable/pod{HASH}/{{}}",
     "kind": f"{KIND}/cri-containerd-{{}}.scope",
     "minikube in docker": f"docker/{container(999)}/kubepods/burstable/pod{UID}/{{}}",
+    **{f"cgroupfs, root {root}": f"{root}/kubepods/burstable/pod{UID}/{{}}" for root in ROOTS},
+    **{
+        f"systemd, root {root}": f"{name}.slice/{name}-kubepods.slice/{name}-kubepods-pod{UNDERSCORES}.slice/crio-{{}}"
+        for root in ROOTS
+        for name in [root.replace("-", "_")]  # in the name of a slice, a dash separates the levels
+    },
 }
 
 

@@ -65,7 +65,11 @@ def containers(watcher: StartWatcher, pod: Pod = POD) -> list[str]:
     return list(watcher.complete([pod])[0].containers.values())
 
 
-@pytest.mark.parametrize("layout", [CGROUPFS, SYSTEMD, f"kubelet/{CGROUPFS}"], ids=["cgroupfs", "systemd", "own root"])
+@pytest.mark.parametrize(
+    "layout",
+    [CGROUPFS, SYSTEMD, f"k8s-1.37/{CGROUPFS}", "k8s_1.37.slice/" + SYSTEMD.replace("kubepods", "k8s_1.37-kubepods")],
+    ids=["cgroupfs", "systemd", "cgroupfs with own root", "systemd with own root"],
+)
 def test_a_container_counts_from_its_first_process_until_its_cgroup_is_removed(
     root: str, watcher: StartWatcher, layout: str
 ) -> None:
