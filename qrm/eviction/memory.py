@@ -30,9 +30,11 @@ class MemoryMeter:
 
     :param root: where the hierarchy of the memory controller is mounted
     :param capacity: the node's memory without swap, in bytes; by default the memory of this machine
+    :param meminfo: the file in which the kernel reports the node's huge pages
     """
 
-    def __init__(self, root: str, capacity: int | None = None) -> None:
+    def __init__(self, root: str, capacity: int | None = None, *, meminfo: Path = Path("/proc/meminfo")) -> None:
+        self._meminfo = meminfo
         self._root = Path(root)
         self._capacity = capacity or os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
         self._finder = CgroupFinder(root)
@@ -44,6 +46,9 @@ class MemoryMeter:
         `allocatableMemory.available` is the memory left under the limit of the kubepods cgroup, which contains all
         pods. The kubelet settings `kubeReserved` and `systemReserved` lower this limit.
 
+        Memory that is reserved for huge pages is part of the node's capacity, but ordinary allocations cannot use it.
+        It is subtracted only from `memory.available`, because the kubelet has already subtracted it from the limit.
+
         :raises QrmError: none of `pods` has a cgroup, so the kubepods cgroup cannot be located
         :raises OSError: a cgroup cannot be read
         """
@@ -53,7 +58,9 @@ class MemoryMeter:
             raise QrmError("no pod has a cgroup: check that the host's /sys/fs/cgroup is mounted")
         limit = _number(self._kubepods, "memory.max", "memory.limit_in_bytes") or self._capacity
         limit = min(limit, self._capacity)
-        return Memory(min(self._capacity - _working_set(self._root), limit - _working_set(self._kubepods)), limit)
+        ordinary = self._capacity - _huge_pages(self._meminfo.read_text())
+        available = min(ordinary - _working_set(self._root), limit - _working_set(self._kubepods))
+        return Memory(max(0, available), min(limit, ordinary))
 
     def pods(self, pods: Collection[PodInfo]) -> list[PodInfo]:
         """Return `pods` with `used` set to their working set. A pod whose cgroup is not found is returned unchanged."""
@@ -81,6 +88,13 @@ class MemoryMeter:
         if missing and self._kubepods is not None:
             found |= {uid: cgroup for uid, cgroup in _pod_cgroups(self._kubepods) if uid in missing}
         return found
+
+
+def _huge_pages(meminfo: str) -> int:
+    """Return the bytes that are reserved for huge pages, whether or not the pages are in use."""
+    fields = {name.removesuffix(":"): int(value) for name, value, *_ in map(str.split, meminfo.splitlines())}
+    # Hugetlb covers all page sizes. Before Linux 4.16, only the pages of the default size are listed.
+    return 1024 * fields.get("Hugetlb", fields.get("HugePages_Total", 0) * fields.get("Hugepagesize", 0))
 
 
 def _is_qos_class(cgroup: Path) -> bool:

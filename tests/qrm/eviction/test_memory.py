@@ -18,6 +18,12 @@ ID = "a" * 64
 POD = PodInfo(pod=Pod("shop", "web", "1", containers={"main": ID}))
 
 
+def meter_of(root: Path, meminfo: str = "Hugetlb: 0 kB") -> MemoryMeter:
+    """The meter of a node with 1000 MiB."""
+    (root / "meminfo").write_text(f"MemTotal:        1024000 kB\n{meminfo}\n")
+    return MemoryMeter(str(root), 1000 * MIB, meminfo=root / "meminfo")
+
+
 @pytest.mark.parametrize("write", [cgroup_v1, cgroup_v2])
 @pytest.mark.parametrize(
     "container",
@@ -36,9 +42,53 @@ def test_available_memory_is_the_minimum_under_the_node_and_the_limit_of_all_pod
     write(tmp_path, 800, inactive=100, root=True)
     write(tmp_path / container.partition("/")[0], 500, inactive=50, limit=limit)
     write((tmp_path / container).parent, 230, inactive=30, limit=240)
-    meter = MemoryMeter(str(tmp_path), 1000 * MIB)
+    meter = meter_of(tmp_path)
     assert meter.node([POD]) == (available * MIB, capacity * MIB)
     assert [info.used for info in meter.pods([POD])] == [200 * MIB]
+
+
+@pytest.mark.parametrize("write", [cgroup_v1, cgroup_v2])
+@pytest.mark.parametrize(
+    ("used", "limit", "available", "capacity"),
+    [
+        pytest.param(500, None, 100, 600, id="no limit"),
+        pytest.param(500, 1000, 100, 600, id="the kubelet does not enforce allocatable"),
+        pytest.param(400, 450, 150, 450, id="the kubelet has already subtracted them from the limit"),
+        pytest.param(700, None, 0, 600, id="never negative"),
+    ],
+)
+def test_huge_pages_are_subtracted_once(
+    tmp_path: Path, write: Callable[..., None], used: int, limit: int | None, available: int, capacity: int
+) -> None:
+    (tmp_path / "kubepods/pod1" / ID).mkdir(parents=True)
+    write(tmp_path, used, root=True)
+    write(tmp_path / "kubepods", 300, limit=limit)
+    assert meter_of(tmp_path, "Hugetlb: 409600 kB").node([POD]) == (available * MIB, capacity * MIB)
+
+
+@pytest.mark.parametrize(
+    ("meminfo", "reserved"),
+    [
+        pytest.param("HugePages_Total: 50\nHugePages_Free: 50\nHugetlb: 102400 kB", 100, id="unused"),
+        pytest.param("HugePages_Total: 50\nHugePages_Free: 0\nHugetlb: 102400 kB", 100, id="used by pods"),
+        pytest.param("HugePages_Total: 50\nHugepagesize: 2048 kB\nHugetlb: 135168 kB", 132, id="two sizes"),
+        pytest.param("HugePages_Total: 50\nHugepagesize: 2048 kB", 100, id="before Linux 4.16"),
+        pytest.param("AnonHugePages: 102400 kB", 0, id="only transparent huge pages"),
+    ],
+)
+def test_the_whole_pool_of_huge_pages_is_unavailable(tmp_path: Path, meminfo: str, reserved: int) -> None:
+    (tmp_path / "kubepods/pod1" / ID).mkdir(parents=True)
+    cgroup_v2(tmp_path, 500, root=True)
+    cgroup_v2(tmp_path / "kubepods", 300)
+    assert meter_of(tmp_path, meminfo).node([POD]).available == (500 - reserved) * MIB
+
+
+def test_huge_pages_that_the_kernel_charges_to_the_pods_are_not_counted_twice(tmp_path: Path) -> None:
+    """With the mount option `memory_hugetlb_accounting`, `memory.current` includes the huge pages that are in use."""
+    (tmp_path / "kubepods/pod1" / ID).mkdir(parents=True)
+    cgroup_v2(tmp_path, 350, root=True)
+    cgroup_v2(tmp_path / "kubepods", 300 + 400)
+    assert meter_of(tmp_path, "Hugetlb: 409600 kB").node([POD]).available == 250 * MIB
 
 
 @pytest.mark.parametrize(
