@@ -33,6 +33,7 @@ PUBLIC_MODULES = [
     "leaderelection.sim",
     "qrm",
     "qrm.bpf",
+    "qrm.enhancement",
     "qrm.plugin",
     "qrm.webhook",
     "pysedna.admission",

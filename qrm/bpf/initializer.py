@@ -97,7 +97,7 @@ class InitRegistry:
         An object file must define a hash map `oom_priority` from `__u64` to `__s64`. When the file is loaded, the
         pinned map takes the place of `oom_priority`. The file's programs then choose the OOM victims, and our own
         program (`evaluator.bpf.c`) is not used. The section name of each program specifies the hook to attach it to. If
-        attaching fails, no program is attached, and `MapStatus.evaluator` contains the reason.
+        attaching fails, no program is attached, and the agent's readiness check shows the reason.
 
         :param name: identifies the source
         :param source: a function that opens or creates the map for a `MapConfig`, or the path of a BPF object file

@@ -14,7 +14,7 @@ from typing import Any, Self
 import grpc
 
 from qrm.ceilings import DEFAULT_CEILINGS, MIRROR_KEY, Ceilings
-from qrm.enhancement import HandlerRegistry
+from qrm.enhancement import DEFAULT_REGISTRY, HandlerRegistry, Phase
 from qrm.errors import InvalidRequest, NotAllocated, QrmError
 from qrm.plugin.memory import NodeMemory
 from qrm.plugin.messages import allocatable, allocation_info, answer, memory_request, topology_aware
@@ -45,7 +45,9 @@ class MemoryPlugin:
     :param directory: the manager's directory for the sockets of plugins
     :param state: the path of the state file; only one process may use it
     :param topology: the node's NUMA nodes; by default they are read from /sys
-    :param handlers: functions to call with the manager's requests
+    :param handlers: functions to call with the manager's requests; by default those that `register_handler` has added
+    :param on_remove: called with the UID of each pod that the manager removes, before any handler runs. The plugin
+        answers only after this function has returned. If the function raises, the exception is logged.
     :param ceilings: the highest priority in each namespace. A namespace's ceiling decides whether its pods may use the
         QoS level `system_cores`.
     :param is_running: a function that returns whether the pod with a given UID still has cgroups. The method `sync`
@@ -59,10 +61,12 @@ class MemoryPlugin:
         *,
         topology: tuple[NumaNode, ...] | None = None,
         handlers: HandlerRegistry | None = None,
+        on_remove: Callable[[str], None] = lambda uid: None,
         ceilings: Ceilings = DEFAULT_CEILINGS,
         is_running: Callable[[str], bool] = lambda uid: False,
     ) -> None:
-        self.handlers = HandlerRegistry() if handlers is None else handlers
+        self.handlers = DEFAULT_REGISTRY if handlers is None else handlers
+        self._on_remove = on_remove
         self._lock = threading.Lock()  # held while `_memory` is replaced; reading `_memory` needs no lock
         self._memory = NodeMemory(read_topology() if topology is None else topology)
         self._ceilings = ceilings
@@ -178,6 +182,11 @@ class MemoryPlugin:
             return memory
 
     def _run_handlers(self, phase: str, context: Context, request: Any) -> None:
+        if phase == Phase.REMOVE_POD:
+            try:
+                self._on_remove(request.pod_uid)
+            except Exception:  # noqa: BLE001 - the pod's memory must still be freed
+                _log.exception("cannot clean up after the pod with the UID %s", request.pod_uid)
         self.handlers.run(phase, context, request, self._memory.pods)
 
     # -- calls that only read ----------------------------------------------------------------------------------------

@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 import logging
+import queue
+import sys
+import threading
+from typing import Any
 
 import pytest
 
@@ -43,3 +47,39 @@ def test_the_same_phase_and_key_replace_a_handler_and_log_it(caplog: pytest.LogC
 def test_an_unknown_phase_is_an_error_instead_of_a_handler_that_never_runs() -> None:
     with pytest.raises(ValueError, match="removePod"):
         HandlerRegistry().register("removePod", "key", print)
+
+
+async def coroutine(*arguments: object) -> None:
+    """Nothing would await this handler."""
+
+
+@pytest.mark.parametrize("handler", [None, coroutine])
+def test_a_handler_that_could_never_run_is_rejected(handler: Any) -> None:
+    with pytest.raises(TypeError, match="expected a function that is not async"):
+        HandlerRegistry().register("RemovePod", "key", handler)
+
+
+def test_a_handler_that_exits_is_called_again() -> None:
+    handlers = HandlerRegistry()
+    handlers.register(Phase.REMOVE_POD, "exits", lambda *_: sys.exit())
+    for _ in range(2):
+        handlers.run(Phase.REMOVE_POD, None, None, {})
+    assert handlers.failures == {(Phase.REMOVE_POD, "exits"): 2}
+
+
+def test_a_stuck_handler_is_awaited_only_once_and_later_catches_up_on_a_bounded_backlog(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    handlers, let_go, late, others = HandlerRegistry(), threading.Event(), queue.Queue[int](), queue.Queue[int]()
+    handlers.register(Phase.REMOVE_POD, "stuck", lambda _, request, __: (let_go.wait(), late.put(request)))
+    monkeypatch.setattr("qrm.enhancement.MAX_BACKLOG", 3)
+    monkeypatch.setattr("qrm.enhancement.WAIT_SECONDS", 0)
+    handlers.run(Phase.REMOVE_POD, None, 0, {})
+    monkeypatch.setattr("qrm.enhancement.WAIT_SECONDS", 3600)
+    handlers.register(Phase.REMOVE_POD, "works", lambda _, request, __: others.put(request))
+    for request in range(1, 5):
+        handlers.run(Phase.REMOVE_POD, None, request, {})
+        assert others.get_nowait() == request
+    assert handlers.failures == {(Phase.REMOVE_POD, "stuck"): 2}
+    let_go.set()
+    assert [late.get(timeout=30) for _ in range(3)] == [0, 1, 2]

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 import tempfile
+import threading
 import time
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import grpc
@@ -13,6 +15,7 @@ import pytest
 
 from qrm import node
 from qrm.bpf import Capabilities, Capability
+from qrm.enhancement import HandlerRegistry
 from qrm.errors import QrmError
 from qrm.node import Node, NodeConfig
 from qrm.plugin.memory_plugin import SOCKET
@@ -20,7 +23,10 @@ from qrm.plugin.protocol import resourceplugin_pb2 as pb
 from qrm.plugin.service import Client
 from qrm.pod_sources import FilePods
 from qrm.pods import Pod
+from qrm.qos import PRIORITY_KEY
+from tests.qrm.extended_agent import HANDLER_EXAMPLE, extended_agent
 from tests.qrm.plugin.test_plugin import Manager
+from tests.support.waiting import eventually
 
 EVERYTHING = pb.GetResourcesAllocationRequest()
 
@@ -92,6 +98,31 @@ def test_a_pod_is_removed_from_the_backends_before_the_resource_manager_gets_its
         made.stop()
 
 
+@pytest.mark.parametrize("fault", ["raises", "hangs"])
+def test_each_agent_removes_its_own_pods_whatever_a_users_handler_does(
+    fault: str, pods: FilePods, folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    handlers, let_go = HandlerRegistry(), threading.Event()
+    handlers.register("RemovePod", PRIORITY_KEY, lambda *_: let_go.wait() if fault == "hangs" else 1 / 0)
+    monkeypatch.setattr("qrm.plugin.memory_plugin.DEFAULT_REGISTRY", handlers)
+    monkeypatch.setattr("qrm.enhancement.WAIT_SECONDS", 0.01)
+    removed: dict[str, list[str]] = {"a": [], "b": []}
+    uids = {name: [f"{name}-{number}" for number in range(20)] for name in removed}  # more than a plugin has threads
+    with ExitStack() as stack:
+        stack.callback(let_go.set)
+        for name, calls in removed.items():
+            made = Node(NodeConfig(enabled=False, plugin_dir=folder / name, state_dir=folder / name), pods, no_record)
+            monkeypatch.setattr(made.agent, "remove", calls.append)
+            stack.callback(made.stop)
+            made.start()
+        for name in removed:
+            channel = stack.enter_context(grpc.insecure_channel(f"unix:{folder / name / SOCKET}"))
+            plugin = Client(channel, pb.DESCRIPTOR.services_by_name["ResourcePlugin"])
+            for uid in uids[name]:
+                plugin.remove_pod(pb.RemovePodRequest(pod_uid=uid), timeout=30)
+        assert removed == uids
+
+
 def test_memory_of_pods_that_the_resource_manager_forgot_is_freed(
     pods: FilePods, folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -127,3 +158,20 @@ def test_the_plugin_is_ready_only_once_it_is_registered(pods: FilePods, folder: 
     finally:
         manager.stop()
         made.stop()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("then", ["", "; import threading; threading.Event().wait()"], ids=["as shown", "hanging"])
+def test_the_handler_of_the_guide_runs_and_cannot_keep_the_agent_from_exiting(folder: Path, then: str) -> None:
+    script = HANDLER_EXAMPLE.replace("flush=True)", f"flush=True){then}")
+    options = [f"--qrm-socket-dirs={folder}", f"--qrm-state-dir={folder}", "--enable-oom-priority=false"]
+    with extended_agent(script, folder, *options, f"--oom-priority-pinned-bpf-map-path={folder}/map") as agent:
+        eventually((folder / SOCKET).exists)
+        with grpc.insecure_channel(f"unix:{folder / SOCKET}") as channel:
+            plugin = Client(channel, pb.DESCRIPTOR.services_by_name["ResourcePlugin"])
+            request = pb.ResourceRequest(pod_uid="u-1", container_name="main", container_type=pb.MAIN)
+            request.resource_requests["memory"] = 4096
+            plugin.allocate(request, timeout=30)
+            plugin.remove_pod(pb.RemovePodRequest(pod_uid="u-1"), timeout=30)
+        assert agent.stdout
+        assert agent.stdout.readline() == "pod u-1 had 4096 bytes\n"

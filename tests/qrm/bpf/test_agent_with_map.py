@@ -20,6 +20,7 @@ from qrm.ceilings import Ceilings
 from qrm.demo.sandbox import annotations_for
 from qrm.node import Node, NodeConfig, follows_map
 from qrm.pod_sources import FilePods
+from tests.qrm.extended_agent import INIT_EXAMPLE, extended_agent
 from tests.support.waiting import eventually
 
 CONTAINER = secrets.token_hex(32)  # unlike those of other tests, as it is looked for on the whole machine
@@ -78,3 +79,12 @@ def test_the_program_stays_attached_only_if_the_next_agent_will_update_the_map(
     assert pinned_links(links_folder(path)) == links
     if links:
         assert follows_map(path)
+
+
+@pytest.mark.slow
+def test_the_init_function_of_the_guide_provides_the_map(bpffs: str, tmp_path: Path) -> None:
+    path = f"{bpffs}/priorities"
+    with extended_agent(INIT_EXAMPLE, tmp_path, "--backend=map", f"--oom-priority-pinned-bpf-map-path={path}"):
+        eventually(Path(path).exists)
+        with HashMap.open_pinned(path) as priorities:
+            assert priorities.max_entries == 100_000

@@ -446,6 +446,20 @@ def test_remove_pod_runs_every_handler_before_it_returns_even_for_unknown_pods(
     assert handlers.failures == {("RemovePod", "broken"): 2}
 
 
+def test_on_remove_runs_before_the_handlers_and_its_failure_does_not_keep_the_memory(
+    start: Callable[..., MemoryPlugin], managers: Callable[..., Manager]
+) -> None:
+    handlers, calls = HandlerRegistry(), []
+    handlers.register("RemovePod", "mine", lambda *_: calls.append("handler"))
+    start(handlers=handlers, on_remove=lambda uid: (calls.append(uid), 1 / 0))
+    manager = managers()
+    manager.scan()
+    manager.plugin.allocate(request("u"), timeout=TIMEOUT)
+    manager.plugin.remove_pod(pb.RemovePodRequest(pod_uid="u"), timeout=TIMEOUT)
+    assert calls == ["u", "handler"]
+    assert not manager.plugin.get_resources_allocation(pb.GetResourcesAllocationRequest(), timeout=30).pod_resources
+
+
 def test_pods_that_the_manager_forgot_are_removed_after_a_while(
     start: Callable[..., MemoryPlugin], managers: Callable[..., Manager], monkeypatch: pytest.MonkeyPatch
 ) -> None:
