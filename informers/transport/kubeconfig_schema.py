@@ -113,6 +113,7 @@ class Cluster(Section):
     certificate_authority_data: str = ""
     proxy_url: str = ""
     disable_compression: bool = False
+    api_version: str = ""  # accepted but unused: RKE1 still writes this field, which Kubernetes has removed
     extensions: list[Extension] = []
 
     def __post_init__(self) -> None:

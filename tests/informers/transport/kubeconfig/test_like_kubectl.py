@@ -132,6 +132,7 @@ CLUSTERS = {
     "no scheme, a path": Case(ConfigError, server=f"{PEER}/a"),
     "another scheme": Case(ConfigError, server=f"ftp://{PEER}"),
     "empty fields": Case(OK, cluster={"proxy-url": "", "tls-server-name": "", "certificate-authority-data": ""}),
+    "the api-version that RKE1 writes": Case(OK, cluster={"api-version": "v1"}),
     "disable-compression": Case(sees(gzip=False), cluster={"disable-compression": True}),
     "server name": Case(OK, cluster={"tls-server-name": "a.corp.invalid"}),
     "wrong server name": Case(TlsError, cluster={"tls-server-name": "a.b.corp.invalid"}),
