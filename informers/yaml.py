@@ -12,6 +12,7 @@ may be a kubeconfig or a Secret.
 from __future__ import annotations
 
 import base64
+import json
 import math
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -50,6 +51,8 @@ _KEYWORDS = {
 } | dict.fromkeys([".nan", ".NaN", ".NAN"], math.nan)
 _INTEGER = re.compile(r"[-+]?(0[xX][0-9a-fA-F]+|0[oO][0-7]+|0[bB][01]+|(?P<octal>0[0-7]*)|[1-9][0-9]{,19})")
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
+_SEPARATOR = re.compile(r"^---(.*)", re.MULTILINE)
+_JSON_OBJECT = re.compile(r"\s*(?=\{)")
 _MAX_DEPTH = 250
 _MAX_ALIASED = 1 << 20
 """The maximum size to which the YAML aliases of one input may expand, counted in values and characters.
@@ -113,6 +116,27 @@ def load_documents(text: str | bytes, *, strict: bool = False) -> Iterator[Docum
         yield _read_json(text, YAMLError("expected UTF-8 text without control characters", 1))
 
 
+def load_objects(text: str) -> Iterator[Document]:
+    """Yield the objects that `kubectl apply -f` finds in the text of a file. A list is replaced by its items.
+
+    Where kubectl would silently skip the rest of a document, this function raises an error.
+
+    :param text: YAML documents, or JSON objects that follow each other
+    :raises YAMLError: the text is invalid
+    """
+    offset = 0
+    for part in _parts(text):
+        try:
+            documents = list(load_documents(part))
+        except YAMLError as error:
+            raise YAMLError(error.problem, offset + error.line) from None
+        if len(documents) > 1:
+            raise YAMLError("expected a line with --- between two documents", offset + documents[1].line())
+        for document in documents:
+            yield from _items(Document(document.value, {path: offset + n for path, n in document.lines.items()}))
+        offset += part.count("\n")
+
+
 def dump(document: object) -> str:
     """Return YAML that kubectl reads as `document`. Keys keep their order.
 
@@ -129,6 +153,49 @@ def dump_all(documents: Iterable[object]) -> str:
     :param documents: values that `dump` accepts
     """
     return "".join(f"---\n{dump(document)}" for document in documents)
+
+
+def _parts(text: str) -> Iterator[str]:
+    """Cut `text` into documents as kubectl does before it parses them. All line breaks are kept."""
+    start = count = 0
+    with suppress(ValueError, RecursionError):  # the rest is not JSON, but it may be YAML
+        while opening := _JSON_OBJECT.match(text, start):
+            _, end = json.JSONDecoder().raw_decode(text, opening.end())
+            yield from ("\n" * opening[0].count("\n"), text[opening.end() : end])
+            start, count = end, count + 1
+    if count > 1 and (rest := text[start:].lstrip()):  # after two JSON objects, kubectl no longer tries YAML
+        raise YAMLError("expected another JSON object", text.count("\n", 0, -len(rest)) + 1)
+    for separator in _SEPARATOR.finditer(text, start):
+        if separator[1].partition("#")[0].strip():
+            raise YAMLError("expected only a comment after ---", text.count("\n", 0, separator.start()) + 1)
+        yield text[start : separator.start()]
+        start = separator.end() + 1
+        yield "\n"
+    if text[start:].strip(" \t\r\n"):
+        yield text[start:]
+
+
+def _items(document: Document) -> list[Document]:
+    """Return the items of a list, or else the document itself. To kubectl, every kind with `items` is a list."""
+    value = document.value
+    if not isinstance(value, dict) or "items" not in value or not isinstance(value.get("kind"), str):
+        return [document]
+    if not isinstance(value["items"], list | None):
+        raise YAMLError("expected a list after items", document.line("items"))
+    # In a list from the API server, such as a PodList, the items do not repeat their type.
+    implied = {"apiVersion": value.get("apiVersion"), "kind": value["kind"].removesuffix("List")}
+    lines: dict[str | int, dict[FieldPath, int]] = {}
+    for path, line in document.lines.items():
+        if len(path) > 1 and path[0] == "items":
+            lines.setdefault(path[1], {})[path[2:]] = line
+    items = []
+    for index, item in enumerate(value["items"] or ()):
+        line = document.line("items", index)
+        if isinstance(item, dict) and isinstance(item.get("items"), list):
+            raise YAMLError("expected an object, got a list inside a list", line)
+        untyped = isinstance(item, dict) and not any(map(item.get, implied))
+        items.append(Document(item | implied if untyped else item, lines.get(index, {(): line})))
+    return items
 
 
 def _read_json(text: str | bytes, otherwise: YAMLError) -> Document:

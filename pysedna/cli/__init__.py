@@ -4,6 +4,7 @@ So that each command starts quickly, the subcommand modules import only click at
 else when the command runs.
 """
 
+import io
 import os
 import sys
 
@@ -67,6 +68,8 @@ def cli() -> None:
 
 def main() -> None:
     """Run the command line and exit with its code: 2 for a usage error, 130 after Ctrl-C."""
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")  # as on stderr, escape what the locale cannot encode
     try:
         code = cli.main(prog_name="pysedna", standalone_mode=False)
     except click.ClickException as error:

@@ -13,13 +13,13 @@ from informers import Json
 from informers.objects import plural_of
 from informers.support import brief_repr, checked
 from pysedna.crds.keep import with_keep_annotations
+from pysedna.crds.names import check_names
 from pysedna.crds.structural import PRESERVE, json_schema, to_structural, unobserved_status
 
 _ROOT = {"apiVersion": "string", "kind": "string", "metadata": "object"}
 _ALWAYS_IN_METADATA = {"name", "uid", "resourceVersion", "generation", "creationTimestamp"}
 _COLUMN_TYPES = {"integer": "integer", "number": "number", "boolean": "boolean"}
 _READY = '.status.conditions[?(@.type=="Ready")]'
-_LABEL = "[a-z]([a-z0-9-]{0,61}[a-z0-9])?"  # RFC 1035
 _PLAIN_PATH = r"(\.\w+)+"
 _SCALE = (
     ("specReplicasPath", (".spec.",), "integer"),
@@ -111,9 +111,6 @@ def crd(
         raise ValueError(f"api_version: the group {group} is reserved for Kubernetes; use a domain of your own")
     kind = declared if isinstance(declared := getattr(type_, "kind", None), str) else type_.__name__
     plural = plural or plural_of(kind)
-    for name in (kind.lower(), f"{kind.lower()}list", plural, *short_names, *categories):
-        if not re.fullmatch(_LABEL, name):
-            raise ValueError(f"{kind}: expected a name of at most 63 lower-case letters, digits and '-', got {name!r}")
     shared: Json = {"columns": columns, "wide_columns": wide_columns, "scale": scale}
     shared |= {"namespaced": namespaced, "max_name_length": max_name_length}
     if columns is None and "conditions" in schema["properties"]["status"].get("properties", {}):
@@ -140,7 +137,9 @@ def crd(
         _add_version(spec, _definition_of(other, shared))
     _shorten([version["schema"]["openAPIV3Schema"] for version in spec["versions"]])
     head = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}
-    return with_keep_annotations({**head, "metadata": {"name": f"{plural}.{group}"}, "spec": spec})
+    definition = {**head, "metadata": {"name": f"{plural}.{group}"}, "spec": spec}
+    check_names(definition)
+    return with_keep_annotations(definition)
 
 
 @checked

@@ -45,6 +45,15 @@ class Mistake:
     text: str
 
 
+@dataclass(frozen=True, slots=True)
+class Report:
+    """The mistakes in a file in the order in which they appear, and how many objects were checked and skipped."""
+
+    mistakes: Sequence[Mistake] = ()
+    checked: int = 0
+    skipped: int = 0
+
+
 class Validator:
     """Checks manifests against the CRDs in `crds`. A job is also checked against the rules of its kind in `job_kinds`.
 
@@ -65,24 +74,38 @@ class Validator:
         ]
         self._known = list(dict.fromkeys([*served, *self._job_kinds]))
 
-    def problems(self, text: str) -> Iterator[Mistake]:
-        """Yield the mistakes in the text of a YAML or JSON file, in the order in which they appear."""
+    def check(self, text: str) -> Report:
+        """Check the text of a YAML or JSON file."""
         try:
-            documents = list(yaml.load_documents(text))
+            documents = list(yaml.load_objects(text))
         except YAMLError as error:
-            yield Mistake(error.line, f"invalid YAML: {error.problem}")
-            return
-        for document in documents:
-            for start, obj in _objects(document.value):
-                if not isinstance(obj, dict) or not isinstance(obj.get("metadata", {}), dict):
-                    yield Mistake(document.line(*start), "expected an object with apiVersion, kind and metadata")
-                    continue
-                what = f"{obj.get('kind', 'object')} {(obj.get('metadata') or {}).get('name', '')}".strip()
-                mistakes = {
-                    (document.line(*start, *_split(path, obj)), f"{path}: {message}")
-                    for path, message in self._problems(obj)
-                }
-                yield from (Mistake(line, f"{what}: {redact(message)}") for line, message in sorted(mistakes))
+            return Report([Mistake(error.line, f"invalid YAML: {error.problem}")])
+        own = [document for document in documents if not self._is_of_another_project(document.value)]
+        mistakes = [mistake for document in own for mistake in self._mistakes(document)]
+        return Report(mistakes, checked=len(own), skipped=len(documents) - len(own))
+
+    def _is_of_another_project(self, obj: Any) -> bool:
+        """Return whether `obj` has a kind whose rules are unknown, so that the object cannot be checked."""
+        match obj:
+            case {"apiVersion": str(api_version), "kind": str(kind)} if kind and "." in api_version:
+                group = api_version.partition("/")[0]
+                if group == GROUP or any((known.group, known.kind) == (group, kind) for known in self._known):
+                    return False
+                try:
+                    self._server.resource(api_version, kind).info()
+                except KindNotFoundError:
+                    return True
+                except ValueError:  # a malformed name, which `_problems` reports
+                    return False
+        return False
+
+    def _mistakes(self, document: yaml.Document) -> list[Mistake]:
+        obj = document.value
+        if not isinstance(obj, dict) or not isinstance(obj.get("metadata", {}), dict):
+            return [Mistake(document.line(), "expected an object with apiVersion, kind and metadata")]
+        what = f"{obj.get('kind') or 'object'} {obj.get('metadata', {}).get('name', '')}".strip()
+        found = {(document.line(*_split(path, obj)), f"{path}: {message}") for path, message in self._problems(obj)}
+        return [Mistake(line, f"{what}: {redact(message)}") for line, message in sorted(found)]
 
     def _problems(self, obj: Json) -> FieldErrors:
         api_version, kind = obj.get("apiVersion"), obj.get("kind")
@@ -141,13 +164,12 @@ class Validator:
 
     def _server_problems(self, obj: Json) -> FieldErrors:
         """Yield the errors that the API server returns for a dry-run creation of the object."""
-        resource = self._server.resource(obj["apiVersion"], obj["kind"])
         metadata = obj.get("metadata") or {}
         try:
+            resource = self._server.resource(str(obj["apiVersion"]), str(obj["kind"]))
             namespaced = resource.info().namespaced
-        except KindNotFoundError:
-            if "." not in obj["apiVersion"]:
-                yield "kind", f"Kubernetes has no {obj['kind']} in {obj['apiVersion']}"
+        except (KindNotFoundError, ValueError):
+            yield "kind", f"Kubernetes has no {obj['kind']} in {obj['apiVersion']}"
             return
         if namespaced:
             metadata = {"namespace": "default", **metadata}
@@ -159,16 +181,6 @@ class Validator:
                 return
             except ApiError as error:
                 yield from _field_errors(error)
-
-
-def _objects(document: Any) -> list[tuple[yaml.FieldPath, Any]]:
-    """Return the objects in a YAML document, each with its path in the document.
-
-    A document is a single object, unless it has the kind `List`, which `kubectl get` prints for several objects.
-    """
-    if isinstance(document, dict) and document.get("kind") == "List" and isinstance(document.get("items"), list):
-        return [(("items", index), item) for index, item in enumerate(document["items"])]
-    return [((), document)]
 
 
 def _split(path: str, value: Any) -> yaml.FieldPath:

@@ -126,13 +126,13 @@ def test_validate_checks_the_job_of_a_plug_in(
 ) -> None:
     install(SOURCE.replace("example.com/v1", api_version))
     job = JOB.replace("example.com/v1", api_version)
-    assert run("validate", "-", input=job).output == "no mistakes found\n"
+    assert run("validate", "-", input=job).exit_code == 0
     assert says in run("validate", "-", input=job.replace(old, new)).stdout
 
 
 def test_validate_does_not_take_every_field_named_template_for_a_pod(install: Install) -> None:
     install(SOURCE.replace("    model: Reference\n", "    model: Reference\n    prompt: dict[str, dict[str, str]]\n"))
-    assert run("validate", "-", input=JOB + "  prompt: {template: {text: hello}}").output == "no mistakes found\n"
+    assert run("validate", "-", input=JOB + "  prompt: {template: {text: hello}}").exit_code == 0
 
 
 def test_validate_accepts_other_kinds_in_the_group_of_a_plug_in(install: Install) -> None:

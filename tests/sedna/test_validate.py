@@ -67,7 +67,7 @@ def validator() -> Validator:
 
 
 def found(text: str) -> list[tuple[int, str]]:
-    return [(mistake.line, mistake.text) for mistake in validator().problems(text)]
+    return [(mistake.line, mistake.text) for mistake in validator().check(text).mistakes]
 
 
 @pytest.mark.parametrize(
@@ -105,6 +105,8 @@ def found(text: str) -> list[tuple[int, str]]:
         (JOB, DATASET.replace("/data/", "hf://"), 4, "spec.url: invalid URL 'hf://index.txt': expected hf://"),
         (JOB, SERVICE, 5, "restartPolicy of a-reid-0: must be OnFailure or Never"),
         (JOB, "apiVersion: apps/v2\nkind: Deployment", 2, "Kubernetes has no Deployment in apps/v2"),
+        (JOB, "apiVersion: a.b/c/d\nkind: Pod", 2, "Kubernetes has no Pod in a.b/c/d"),
+        (JOB, "apiVersion: 1\nkind: 2", 2, "Kubernetes has no 2 in 1"),
         (JOB, "7", 1, "expected an object"),
         (JOB, "a: \x07", 1, "invalid YAML"),
         (JOB, "kind: List\napiVersion: v1\nitems:\n- kind: Pod", 4, "Pod: apiVersion: Required value"),
@@ -128,7 +130,7 @@ def test_samples_examples_and_deployments_are_valid(tmp_path: Path) -> None:
         (tmp_path / sample.name).write_text(Template(sample.read_text()).safe_substitute(values))
     files = [str(path) for folder in (tmp_path, ROOT / "examples", ROOT / "deploy") for path in folder.glob("*.yaml")]
     result = CliRunner().invoke(cli, ["validate", *files])
-    assert (result.exit_code, result.stdout, result.stderr) == (0, "", "no mistakes found\n")
+    assert (result.exit_code, result.stdout) == (0, "")
 
 
 def test_the_command_names_the_file_and_fails() -> None:

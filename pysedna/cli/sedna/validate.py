@@ -1,14 +1,15 @@
 """`pysedna validate`: checks manifests without a cluster."""
 
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
 from pysedna.cli.common import Failure
+from pysedna.cli.manifest_files import read_files
 from pysedna.cli.operator.manifests import folder
 from pysedna.cli.sedna.host_paths import host_paths_option
 from pysedna.cli.sedna.plugins import inspect_controllers
+from pysedna.printable import printable
 
 if TYPE_CHECKING:
     from pysedna.sedna.edge import HostPaths
@@ -20,7 +21,8 @@ if TYPE_CHECKING:
 def command(files: tuple[str, ...], host_paths: "HostPaths") -> None:
     """Check manifests without a cluster.
 
-    FILE can also be `-` for standard input, or a folder, whose .yaml files are then checked.
+    FILE can also be `-` for standard input, or a folder, whose .yaml, .yml and .json files are then checked. The
+    command reads files as `kubectl apply -f` does, and fails if they contain no object.
 
     The command checks the validation rules of the API server and of the controllers. It knows the kinds of Sedna and of
     the installed plug-ins, and does not check other custom resources. Each mistake is reported with its file, line and
@@ -34,22 +36,26 @@ def command(files: tuple[str, ...], host_paths: "HostPaths") -> None:
 
     installed = inspect_controllers()
     validator = Validator(installed.crds(), installed.job_kinds, host_paths)
-    count = 0
-    for name in (name for given in files for name in _expand(given)):
-        with click.open_file(name) as file:
-            text = file.read()
-        for problem in () if folder.is_record(text) else validator.problems(text):
-            count += 1
-            click.echo(f"{file.name}:{problem.line}: {problem.text}")
-    if count:
-        raise Failure(f"{count} {'mistake' if count == 1 else 'mistakes'} found")
-    click.echo("no mistakes found", err=True)
+    read = checked = skipped = mistakes = 0
+    for name, text in read_files(files):
+        if folder.is_record(text):
+            continue
+        report = validator.check(text)
+        for mistake in report.mistakes:
+            click.echo(printable(f"{name}:{mistake.line}: {mistake.text}"))
+        read += 1
+        checked += report.checked
+        skipped += report.skipped
+        mistakes += len(report.mistakes)
+    summary = f"checked {_count(checked, 'object')} in {_count(read, 'file')}"
+    if skipped:
+        summary += f", and skipped {_count(skipped, 'object')} whose kind is unknown"
+    if mistakes:
+        raise Failure(f"{summary}: {_count(mistakes, 'mistake')} found")
+    if not checked and not skipped:
+        raise Failure(f"found no objects in {_count(read, 'file')}")
+    click.echo(f"{summary}: no mistakes found", err=True)
 
 
-def _expand(name: str) -> list[str]:
-    if not Path(name).is_dir():
-        return [name]
-    found = sorted(map(str, Path(name).glob("*.yaml")))
-    if not found:
-        raise Failure(f"{name} has no *.yaml files")
-    return found
+def _count(number: int, noun: str) -> str:
+    return f"{number} {noun}{'' if number == 1 else 's'}"

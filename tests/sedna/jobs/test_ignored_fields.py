@@ -74,7 +74,7 @@ spec:
     paused: true
     strategy: {{type: Recreate}}
 """
-    mistakes = Validator(crds(), JOB_KINDS.values()).problems(text)
+    mistakes = Validator(crds(), JOB_KINDS.values()).check(text).mistakes
     assert [(each.line, *each.text.split(": ")[1:3]) for each in mistakes] == [
         (8, "spec.reidWorkers.paused", "not implemented, so the field has no effect"),
         (9, "spec.reidWorkers.strategy", "not implemented, so the field has no effect"),

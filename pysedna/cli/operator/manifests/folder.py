@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Literal
 
 from pysedna.cli.common import Failure
+from pysedna.cli.manifest_files import read_text
 
 Difference = Literal["missing", "outdated", "obsolete"]
 
@@ -37,7 +38,7 @@ def read(folder: Path) -> dict[str, str]:
     found = {}
     for path in (path for pattern in _PATTERNS for path in folder.glob(pattern)):
         if path.is_file() and not path.is_symlink():
-            name, text = path.relative_to(folder).as_posix(), path.read_text("utf-8", errors="replace")
+            name, text = path.relative_to(folder).as_posix(), read_text(path)
             if text.startswith(_header(name)):
                 found[name] = _opening(name) + text.removeprefix(_header(name))
     return found

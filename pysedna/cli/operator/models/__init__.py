@@ -12,6 +12,7 @@ from typing import Any
 import click
 
 from pysedna.cli.common import Failure, connect, connection_options, one_line_errors
+from pysedna.cli.manifest_files import SUFFIXES, read_files
 
 
 @click.command("models", short_help="Print typed Python classes for the kinds in CRDs.")
@@ -36,8 +37,9 @@ def command(
 ) -> None:
     """Print a Python module with typed classes for the kinds that CRDs define.
 
-    Each CRD argument is a YAML or JSON file, `-` for standard input, or the name of a CustomResourceDefinition in the
-    cluster, such as certificates.cert-manager.io. Objects in a file that are not CRDs are ignored.
+    Each CRD argument is a YAML or JSON file, a folder of such files, `-` for standard input, or the name of a
+    CustomResourceDefinition in the cluster, such as certificates.cert-manager.io. Files are read as `kubectl apply -f`
+    reads them. Objects that are not CRDs are ignored.
     """
     from informers.support import needs_extra
 
@@ -50,7 +52,7 @@ def command(
     except ValueError as error:
         raise Failure(str(error)) from error
     if output is None:
-        click.echo(text, nl=False)
+        click.echo(text.encode(), nl=False)  # Python source is UTF-8 in every locale
     else:
         output.write_text(text, "utf-8")
 
@@ -60,15 +62,15 @@ def _load(source: str, kubeconfig: str | None, context: str | None) -> Sequence[
     from informers.kinds import CRD
 
     path = Path(source)
-    if source != "-" and not path.exists() and "/" not in source and path.suffix not in (".yaml", ".yml", ".json"):
+    if source != "-" and not path.exists() and "/" not in source and path.suffix not in SUFFIXES:
         with one_line_errors(), connect(kubeconfig, context) as client:
             return [client.resource(CRD).get(source).to_dict()]
-    try:
-        with click.open_file(source, encoding="utf-8") as file:
-            documents = [each.value for each in yaml.load_documents(file.read()) if isinstance(each.value, dict)]
-    except (YAMLError, UnicodeDecodeError) as error:
-        raise Failure(f"{source}: {error}") from error
-    objects = [obj for document in documents for obj in document.get("items") or [document]]
+    objects = []
+    for name, text in read_files([source]):
+        try:
+            objects += [document.value for document in yaml.load_objects(text)]
+        except YAMLError as error:
+            raise Failure(f"{name}: {error}") from error
     crds = [obj for obj in objects if isinstance(obj, dict) and (obj.get("apiVersion"), obj.get("kind")) == CRD]
     if not crds:
         raise Failure(f"{source}: expected a CustomResourceDefinition of {CRD.api_version}, found none")

@@ -44,7 +44,13 @@ def field_names(keys: Iterable[str], inherited: Iterable[str] = ()) -> dict[str,
 
 
 def definitions(kinds: Mapping[str, Json]) -> dict[str, Json]:
-    """Return the JSON Schema of each class, keyed by class name. `kinds` maps each kind to its openAPIV3Schema."""
+    """Return the JSON Schema of each class, keyed by class name. `kinds` maps each kind to its openAPIV3Schema.
+
+    Raises ValueError if the name of a kind cannot be the name of its class.
+    """
+    for kind in kinds:
+        if not kind.isidentifier() or kind in {*keyword.kwlist, *_IMPORTED, *_HIDDEN}:
+            raise ValueError(f"the kind {kind} cannot be the name of a generated class")
     found = _Classes()
     roots = {kind: found.body(_root(schema), (kind,)) for kind, schema in kinds.items()}
     taken = {*kinds, *_IMPORTED, *found.imported, *keyword.kwlist, *vars(builtins)}

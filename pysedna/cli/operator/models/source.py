@@ -8,6 +8,7 @@ import datamodel_code_generator as generator
 
 from informers import GroupVersionKind, Json
 from pysedna.cli.operator.models.shapes import definitions, field_names
+from pysedna.crds.names import check_names
 
 _BASE = "pysedna.controller.CustomResource"
 _STATUS = re.compile(r"^    status: (dict|\w+Status\w*)(\[.*\])?( \| None = None)?$", re.MULTILINE)
@@ -19,7 +20,8 @@ def module_source(crds: Sequence[Json], api_versions: Sequence[str] = ()) -> str
 
     :param crds: CustomResourceDefinitions
     :param api_versions: the versions to use, such as "example.com/v1"; other kinds use their storage version
-    :raises ValueError: a CRD is incomplete, two kinds have the same name, or no CRD has one of `api_versions`
+    :raises ValueError: a CRD is incomplete or has an invalid name, two kinds have the same name, or no CRD has one of
+        `api_versions`
     """
     schemas = dict(_version(crd, api_versions) for crd in crds)
     kinds: dict[str, str] = {}
@@ -30,7 +32,10 @@ def module_source(crds: Sequence[Json], api_versions: Sequence[str] = ()) -> str
         known = sorted({api_version for crd in crds for api_version in _versions(crd)})
         raise ValueError(f"--api-version: expected one of {', '.join(known)} per group, got {unused[0]}")
     classes = definitions({kind.kind: schema for kind, schema in schemas.items()})
-    text = _with_none(_generate(classes, kinds))
+    try:
+        text = _with_none(_generate(classes, kinds))
+    except generator.Error as error:  # for example, msgspec allows no quote in the name of a field
+        raise ValueError(str(error)) from error
     for kind, api_version in kinds.items():
         text = _complete(text, kind, api_version)
     return text.rstrip() + "\n"
@@ -41,6 +46,7 @@ def _versions(crd: Json) -> dict[str, Json]:
 
 
 def _version(crd: Json, chosen: Sequence[str]) -> tuple[GroupVersionKind, Json]:
+    check_names(crd)
     try:
         versions = _versions(crd)
         best = max(versions, key=lambda name: (name in chosen, versions[name]["served"], versions[name]["storage"]))
