@@ -35,6 +35,7 @@ FieldErrors = Iterator[tuple[str, str]]
 # that some CEL validation rules were not checked. The other texts mean that the in-memory API server, which checks the
 # manifests, lacks a feature or a CEL library that a real API server has.
 _NOT_MISTAKES = (UNCHECKED.message, "by the embedded cluster", "need a real API server", "undeclared reference")
+_CUSTOM = re.compile(r"[^/]+\.[^/]+/[^/]+")  # the apiVersion of a custom resource has a dot in its group
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +88,7 @@ class Validator:
     def _is_of_another_project(self, obj: Any) -> bool:
         """Return whether `obj` has a kind whose rules are unknown, so that the object cannot be checked."""
         match obj:
-            case {"apiVersion": str(api_version), "kind": str(kind)} if kind and "." in api_version:
+            case {"apiVersion": str(api_version), "kind": str(kind)} if kind and _CUSTOM.fullmatch(api_version):
                 group = api_version.partition("/")[0]
                 if group == GROUP or any((known.group, known.kind) == (group, kind) for known in self._known):
                     return False
@@ -95,7 +96,7 @@ class Validator:
                     self._server.resource(api_version, kind).info()
                 except KindNotFoundError:
                     return True
-                except ValueError:  # a malformed name, which `_problems` reports
+                except TypeError:  # a malformed name, which `_problems` reports
                     return False
         return False
 
@@ -168,7 +169,7 @@ class Validator:
         try:
             resource = self._server.resource(str(obj["apiVersion"]), str(obj["kind"]))
             namespaced = resource.info().namespaced
-        except (KindNotFoundError, ValueError):
+        except (KindNotFoundError, TypeError):
             yield "kind", f"Kubernetes has no {obj['kind']} in {obj['apiVersion']}"
             return
         if namespaced:
