@@ -12,6 +12,7 @@ from pysedna.crds.names import check_names
 
 _BASE = "pysedna.controller.CustomResource"
 _STATUS = re.compile(r"^    status: (dict|\w+Status\w*)(\[.*\])?( \| None = None)?$", re.MULTILINE)
+_STRING = "|".join(rf"{quote}(?:\\.|[^\\])*?{quote}" for quote in ('"""', '"', "'"))
 _INHERITED = ("api_version", "key", "name", "namespace")
 
 
@@ -94,9 +95,13 @@ def _with_none(text: str) -> str:
     imports = "from msgspec import Struct, field" if "(Struct, " in text else "from msgspec import field"
     text = re.sub(r"^from msgspec import .*\n", "", text, count=1, flags=re.MULTILINE)
     text = re.sub(r"^(?=from pysedna\.controller import)", f"{imports}\n", text, count=1, flags=re.MULTILINE)
-    text = re.sub(r" = \(\s+UNSET\s+\)", " = None", text)
-    text = re.sub(r"(?<=\| )UnsetType\b|(?<= = )UNSET$|(?<=default=)UNSET\b", "None", text, flags=re.MULTILINE)
-    return text.replace("Struct, kw_only=True", "Struct, kw_only=True, omit_defaults=True")
+    text = _replace_code(r"(?<=\| )UnsetType\b|\(\s+UNSET\s+\)|(?<= = )UNSET$|(?<=default=)UNSET\b", "None", text)
+    return _replace_code("Struct, kw_only=True", "Struct, kw_only=True, omit_defaults=True", text)
+
+
+def _replace_code(pattern: str, replacement: str, text: str) -> str:
+    """Replace a pattern in Python code, except in its strings, which hold the text of the CRD."""
+    return re.sub(f"({_STRING})|{pattern}", lambda found: found[1] or replacement, text, flags=re.MULTILINE | re.DOTALL)
 
 
 def _complete(text: str, kind: str, api_version: str) -> str:
