@@ -48,11 +48,11 @@ class Mistake:
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """The mistakes in a file in the order in which they appear, and how many objects were checked and skipped."""
+    """The mistakes in a file in their order, the number of checked objects, and the skipped kinds."""
 
     mistakes: Sequence[Mistake] = ()
     checked: int = 0
-    skipped: int = 0
+    skipped: Sequence[GroupVersionKind] = ()
 
 
 class Validator:
@@ -81,9 +81,13 @@ class Validator:
             documents = list(yaml.load_objects(text))
         except YAMLError as error:
             return Report([Mistake(error.line, f"invalid YAML: {error.problem}")])
-        own = [document for document in documents if not self._is_of_another_project(document.value)]
-        mistakes = [mistake for document in own for mistake in self._mistakes(document)]
-        return Report(mistakes, checked=len(own), skipped=len(documents) - len(own))
+        mistakes, skipped = [], []
+        for document in documents:
+            if self._is_of_another_project(obj := document.value):
+                skipped.append(GroupVersionKind(obj["apiVersion"], obj["kind"]))
+            else:
+                mistakes += self._mistakes(document)
+        return Report(mistakes, len(documents) - len(skipped), skipped)
 
     def _is_of_another_project(self, obj: Any) -> bool:
         """Return whether `obj` has a kind whose rules are unknown, so that the object cannot be checked."""
@@ -165,7 +169,8 @@ class Validator:
 
     def _server_problems(self, obj: Json) -> FieldErrors:
         """Yield the errors that the API server returns for a dry-run creation of the object."""
-        metadata = obj.get("metadata") or {}
+        metadata = dict(obj.get("metadata") or {})
+        metadata.pop("resourceVersion", None)  # `kubectl apply` accepts the output of `kubectl get`
         try:
             resource = self._server.resource(str(obj["apiVersion"]), str(obj["kind"]))
             namespaced = resource.info().namespaced

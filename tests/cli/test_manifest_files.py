@@ -156,8 +156,10 @@ def test_lines_are_counted_from_the_start_of_the_file(text: str, line: int) -> N
 
 def test_validate_says_what_it_has_checked_and_skipped(tmp_path: Path) -> None:
     folder = Form({"a.yaml": BOTH, "b.yml": "apiVersion: example.com/v1\nkind: Lamp"}, []).save(tmp_path)
-    summary = "checked 2 objects in 2 files, and skipped 1 object whose kind is unknown: no mistakes found\n"
-    assert CliRunner().invoke(cli, ["validate", folder]).stderr == summary
+    assert CliRunner().invoke(cli, ["validate", folder]).stderr.splitlines() == [
+        "skipped 1 object of the unknown kind Lamp in example.com/v1",
+        "checked 2 objects in 2 files: no mistakes found",
+    ]
 
 
 def test_text_from_a_file_cannot_forge_a_line_or_control_the_terminal(tmp_path: Path) -> None:

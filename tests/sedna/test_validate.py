@@ -123,6 +123,10 @@ def test_times_and_dates_without_quotes_are_text_and_aliases_keep_their_type() -
 
 
 @pytest.mark.slow
+def test_an_object_that_kubectl_get_has_printed_is_valid() -> None:
+    assert found("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, uid: b, resourceVersion: '7'}") == []
+
+
 def test_samples_examples_and_deployments_are_valid(tmp_path: Path) -> None:
     # The samples have placeholders, which a user replaces and which `validate` would report.
     values = {"DATA_NODE": "data", "EDGE_NODE": "edge", "CLOUD_NODE": "cloud", "data_url": "/data/index.txt"}

@@ -1,5 +1,6 @@
 """`pysedna validate`: checks manifests without a cluster."""
 
+from collections import Counter
 from typing import TYPE_CHECKING
 
 import click
@@ -36,7 +37,8 @@ def command(files: tuple[str, ...], host_paths: "HostPaths") -> None:
 
     installed = inspect_controllers()
     validator = Validator(installed.crds(), installed.job_kinds, host_paths)
-    read = checked = skipped = mistakes = 0
+    read = checked = mistakes = 0
+    skipped = Counter[str]()
     for name, text in read_files(files):
         if folder.is_record(text):
             continue
@@ -45,11 +47,11 @@ def command(files: tuple[str, ...], host_paths: "HostPaths") -> None:
             click.echo(printable(f"{name}:{mistake.line}: {mistake.text}"))
         read += 1
         checked += report.checked
-        skipped += report.skipped
+        skipped.update(f"{kind} in {api_version}" for api_version, kind in report.skipped)
         mistakes += len(report.mistakes)
     summary = f"checked {_count(checked, 'object')} in {_count(read, 'file')}"
-    if skipped:
-        summary += f", and skipped {_count(skipped, 'object')} whose kind is unknown"
+    for kind, number in skipped.items():
+        click.echo(printable(f"skipped {_count(number, 'object')} of the unknown kind {kind}"), err=True)
     if mistakes:
         raise Failure(f"{summary}: {_count(mistakes, 'mistake')} found")
     if not checked and not skipped:
