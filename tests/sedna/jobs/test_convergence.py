@@ -217,7 +217,9 @@ def check_example(
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_kind_converges_from_its_example(kind: str) -> None:
     if kind in kinds_with(RunsToCompletion):
-        check_example(kind, finishes=True, skip=["edit", "delete-child:*:Service/*"])  # a finished job ignores both
+        skip = ["edit", "delete-child:*:Service/*"]  # a finished job ignores both
+        # Unlike a real trainer, a simulated one succeeds before the aggregation worker exists, and so has to run again.
+        check_example(kind, finishes=True, skip=[*skip, "overtake"] if kind == "FederatedLearningJob" else skip)
     elif kind in ("IncrementalLearningJob", "LifelongLearningJob"):
         # The data counts how often the job has started over. Rounds need a local controller: see the steps below.
         check_example(kind, ignore=["*.conditions.data"], skip=["unreached"])
