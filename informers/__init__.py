@@ -15,12 +15,14 @@ objects and notifies handlers of changes. Errors are in `informers.errors`, test
 """
 
 from informers.cache.backoff import BackoffConfig
+from informers.cache.columns import IndexFunction
 from informers.cache.delta_fifo import Delta, DeltaFIFO, Deltas, DeltaType, Tombstone
 from informers.cache.event import Event, EventType, Reason
 from informers.cache.factory import SharedInformerFactory
 from informers.cache.handlers import HandlerStatistics, Registration
-from informers.cache.indexer import NAMESPACE_INDEX, Indexer, IndexFunction, field_index
+from informers.cache.indexer import NAMESPACE_INDEX, Indexer, field_index
 from informers.cache.lister import Lister
+from informers.cache.projection import Projection
 from informers.cache.reflector import Reflector
 from informers.cache.reflector_core import ReflectorConfig
 from informers.cache.shared_informer import SharedInformer
@@ -131,6 +133,7 @@ __all__ = [
     "LabelSelector",
     "ListWatch",
     "Lister",
+    "Projection",
     "MalformedObjectError",
     "MalformedResponseError",
     "MappingView",

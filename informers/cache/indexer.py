@@ -1,4 +1,4 @@
-"""`Indexer`: the thread-safe store of an informer, with indexes.
+"""`Indexer`: the thread-safe store of an informer, with indexes and projections.
 
 The store is like client-go's thread-safe store, with two differences. First, an index function that raises never leaves
 the store partially changed. Either the exception is propagated before anything changes, or it is reported to a callback
@@ -10,32 +10,33 @@ return different values for the object.
 from __future__ import annotations
 
 import threading
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Protocol, cast
+from contextlib import AbstractContextManager
+from typing import Any, Protocol, TypeVar
 
 import msgspec
 
+from informers.cache.columns import ABSENT, Change, Column, Index, IndexFunction, ProjectedValues, new_index
+from informers.cache.projection import Projection
 from informers.errors import InformerInherited, MalformedObjectError, UnknownIndex
 from informers.key import KeyLike, ObjectKey, as_key
 from informers.objects.field import FieldReader
 from informers.objects.models import ObjectLike, as_object
 from informers.objects.object import Object, share_key
 from informers.objects.selectors import split_path
-from informers.redaction import brief_repr
 from informers.support.arguments import checked
 
 NAMESPACE_INDEX = "namespace"
 
-IndexFunction = Callable[[Object], Iterable[str]]
+T = TypeVar("T")
+C = TypeVar("C", bound=Column)
 IndexErrorHook = Callable[[str, ObjectKey, BaseException], None]
-Change = tuple[ObjectKey, Object | None]
 # The type aliases below are needed because the classes `Indexer` and `Lister` have a method named `list`, which hides
 # the built-in `list` in their annotations.
 Objects = list[Object]
 Keys = list[ObjectKey]
 Strings = list[str]
-Columns = list[tuple[str, ...]]
+Results = list[list[Any]]
 
 
 class Keyed(Protocol):
@@ -43,96 +44,6 @@ class Keyed(Protocol):
 
     @property
     def key(self) -> ObjectKey: ...
-
-
-def namespace_index(obj: Object) -> Sequence[str]:
-    """Return the namespace of `obj`, or "" if it is cluster-scoped. This is the function of `NAMESPACE_INDEX`."""
-    return (obj.key.namespace,)
-
-
-class _Index:
-    """One index. It maps each index value to the keys of its objects, and each object key to its index values."""
-
-    __slots__ = ("entries", "fn", "name", "values")
-
-    def __init__(self, name: str, fn: IndexFunction) -> None:
-        self.name = name
-        self.fn = fn
-        # `entries` maps an index value to a dict of object keys, which serves as an ordered set. A dict is smaller than
-        # a set, and makes lookups return the objects in a stable order.
-        self.entries: defaultdict[str, dict[ObjectKey, None]] = defaultdict(dict)
-        self.values: dict[ObjectKey, tuple[str, ...]] = {}
-
-    def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
-        """Update the index for `changes`.
-
-        `column` and `olds` each have one item per change. `column` holds the new index values of the changed object,
-        and `olds` holds the object that was stored before the change.
-        """
-        for (key, _), values in zip(changes, column, strict=True):
-            before = self.values.get(key, ())
-            if values != before:
-                self._move(key, before, values)
-                if values:
-                    self.values[key] = values
-                else:
-                    del self.values[key]
-
-    def known_values(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
-        """Return, for each change, the index values that are known without calling the index function.
-
-        A change that removes an object has no index values, so its entry in the result is an empty tuple. The entry is
-        None if the index function must be called.
-        """
-        return [() if obj is None else None for _, obj in changes]
-
-    def compute(self, obj: Object) -> tuple[str, ...]:
-        """Return the index values of an object.
-
-        Exceptions of the index function are propagated. Raises TypeError if the values are not strings.
-        """
-        values = self.fn(obj)
-        if isinstance(values, str):
-            raise TypeError(f"index function {self.name!r} returned a string, expected an iterable of strings")
-        found = tuple(values)
-        for value in found:
-            if not isinstance(value, str):
-                raise TypeError(f"index function {self.name!r} returned {brief_repr(value)}, expected a string")
-        return found if len(found) < 2 else tuple(dict.fromkeys(found))
-
-    def _move(self, key: ObjectKey, before: tuple[str, ...], values: tuple[str, ...]) -> None:
-        entries = self.entries
-        for value in set(before).difference(values) if before else ():
-            del entries[value][key]
-            if not entries[value]:
-                del entries[value]  # otherwise every index value that ever occurred would leave an empty entry behind
-        for value in values:
-            entries[value][key] = None
-
-
-class _NamespaceIndex(_Index):
-    """An optimized index for `namespace_index`.
-
-    An object's namespace is part of its key and never changes. So unlike `_Index`, this class does not need to
-    remember the index values of each object.
-    """
-
-    __slots__ = ()
-
-    def known_values(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
-        return []  # this class's `apply` reads the namespace from each key, and needs no index values
-
-    def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
-        for (key, obj), old in zip(changes, olds, strict=True):
-            if old is None:
-                if obj is not None:
-                    self.entries[key.namespace][key] = None
-            elif obj is None:
-                self._move(key, (key.namespace,), ())
-
-
-def _index(name: str, fn: IndexFunction) -> _Index:
-    return _NamespaceIndex(name, fn) if fn is namespace_index else _Index(name, fn)
 
 
 class Indexer:
@@ -155,10 +66,12 @@ class Indexer:
         on_index_error: IndexErrorHook | None = None,
     ) -> None:
         self._lock = threading.RLock()
-        # Also held while `_items` is changed in place. `get` takes only this lock, so it waits for no index function.
+        # Also held while a change is stored. `get` and the projections take only this lock, so they wait for no
+        # function of the user.
         self._items_lock = threading.RLock()
         self._items: dict[ObjectKey, Object] = {}
-        self._indices = {name: _index(name, fn) for name, fn in (indexers or {}).items()}
+        self._indices = {name: new_index(name, fn) for name, fn in (indexers or {}).items()}
+        self._projections: tuple[Column, ...] = ()
         self._on_index_error = on_index_error
         self._version = ""
         self._disowned = ""
@@ -196,21 +109,8 @@ class Indexer:
         :param changes: ``(key, object)`` stores an object, ``(key, None)`` removes it
         """
         with self._lock:
-            indices = [*self._indices.values()]
-            columns = [self._column(index, changes) for index in indices]
-            items = self._items
-            olds: list[Object | None] = []
-            with self._items_lock:
-                for key, obj in changes:
-                    if obj is None:
-                        old = items.pop(key, None)
-                    else:
-                        if (old := items.get(key)) is not None:
-                            share_key(obj, old)
-                        items[key] = obj
-                    olds.append(old)
-            for index, column in zip(indices, columns, strict=True):
-                index.apply(changes, column, olds)
+            columns = [*self._indices.values(), *self._projections]
+            self._store(changes, columns, self._compute(changes, columns))
 
     def replace(
         self, objs: Iterable[ObjectLike], resource_version: str = "", *, keep: Iterable[ObjectKey] = ()
@@ -226,8 +126,14 @@ class Indexer:
             for key in keep:
                 if key not in items and key in self._items:
                     items[key] = self._items[key]
-            indices = {name: self._build_index(name, index.fn, items) for name, index in self._indices.items()}
-            self._items, self._indices, self._version = items, indices, resource_version
+            changes, columns = [*items.items()], [*self._indices.values(), *self._projections]
+            results = self._compute(changes, columns)
+            with self._items_lock:
+                self._items.clear()
+                for column in columns:
+                    column.clear()
+                self._store(changes, columns, results)
+            self._version = resource_version
 
     def disown(self, message: str) -> None:
         """Make all further reads raise `InformerInherited`. Called in a forked child process.
@@ -286,7 +192,27 @@ class Indexer:
             if name in self._indices:
                 raise ValueError(f"index {name!r} already exists")
             # Replace `_indices` instead of changing it, because other threads may be iterating over the current dict.
-            self._indices = {**self._indices, name: self._build_index(name, fn, self._items)}
+            self._indices = {**self._indices, name: self._filled(new_index(name, fn))}
+
+    @checked
+    def add_projection(
+        self, fn: Callable[[Object], T], before_read: Callable[[str | None], None] = lambda namespace: None
+    ) -> Projection[T]:
+        """Return a mapping from the key of each object to the result of `fn`, which the store keeps up to date.
+
+        :param fn: returns the value for an object; runs while the store is locked, and may raise like an index function
+        :param before_read: called before each read of the mapping, as for a `Lister`
+        """
+
+        def guard(namespace: str | None) -> AbstractContextManager[object]:
+            before_read(namespace)
+            self._check_owned()
+            return self._items_lock
+
+        with self._lock:
+            column = self._filled(ProjectedValues(f"projection {len(self._projections) + 1}", fn))
+            self._projections += (column,)
+        return Projection(column.values, guard)
 
     def index_names(self) -> Strings:
         """Return the names of all indexes."""
@@ -328,7 +254,7 @@ class Indexer:
         if self._disowned:
             raise InformerInherited(self._disowned)
 
-    def _index(self, name: str) -> _Index:
+    def _index(self, name: str) -> Index:
         self._check_owned()
         index = self._indices.get(name)
         if index is None:
@@ -336,26 +262,42 @@ class Indexer:
             raise UnknownIndex(f"no index named {name!r}; existing indexes: {known}")
         return index
 
-    def _build_index(self, name: str, fn: IndexFunction, items: Mapping[ObjectKey, Object]) -> _Index:
-        index = _index(name, fn)
-        changes = [*items.items()]
-        index.apply(changes, self._column(index, changes), [None] * len(changes))
-        return index
+    def _filled(self, column: C) -> C:
+        changes = [*self._items.items()]
+        column.apply(changes, *self._compute(changes, [column]))
+        return column
 
-    def _column(self, index: _Index, changes: Sequence[Change]) -> Columns:
-        """Return the index values for each change, calling the index function where necessary."""
-        column = index.known_values(changes)
-        for at, values in enumerate(column):
-            if values is None:
-                key, obj = changes[at]
+    def _compute(self, changes: Sequence[Change], columns: Sequence[Column]) -> Results:
+        """Return each column's result for each change.
+
+        All functions get one object before any gets the next, so that they share the object's decoded fields.
+        """
+        results: Results = [[ABSENT] * len(changes) for _ in columns]
+        due = [(each.name, each.compute, row) for each, row in zip(columns, results, strict=True) if each.compute]
+        for at, (key, obj) in enumerate(changes if due else ()):
+            if obj is None:
+                continue
+            for name, compute, row in due:
                 try:
-                    column[at] = index.compute(obj)  # type: ignore[arg-type]  # `obj` is not None: removals are skipped
+                    row[at] = compute(obj)
                 except BaseException as error:
                     if self._on_index_error is None:
                         raise
-                    self._on_index_error(index.name, key, error)
-                    column[at] = ()
-        return cast(Columns, column)
+                    self._on_index_error(name, key, error)
+        return results
+
+    def _store(self, changes: Sequence[Change], columns: Sequence[Column], results: Results) -> None:
+        items = self._items
+        with self._items_lock:
+            for key, obj in changes:
+                if obj is None:
+                    items.pop(key, None)
+                else:
+                    if (old := items.get(key)) is not None:
+                        share_key(obj, old)
+                    items[key] = obj
+            for column, row in zip(columns, results, strict=True):
+                column.apply(changes, row)
 
 
 class FieldIndex:

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from informers import NAMESPACE_INDEX, Indexer, MalformedObjectError, Object, ObjectKey, field_index
-from informers.cache.indexer import namespace_index
+from informers.cache.columns import namespace_index
 
 
 def of(**members) -> Object:

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 import pytest
 
 from informers import NAMESPACE_INDEX, Indexer, InformersError, Object, ObjectKey, UnknownIndex
-from informers.cache.indexer import namespace_index
+from informers.cache.columns import namespace_index
 from tests.informers.events import pod
 
 

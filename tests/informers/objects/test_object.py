@@ -2,6 +2,8 @@
 
 import copy
 import gc
+import itertools
+import operator
 import pickle
 import threading
 from collections.abc import Mapping
@@ -246,6 +248,31 @@ def test_the_cache_keeps_a_limited_number_of_small_objects():
     for number in range(300):
         assert Object.from_dict({"metadata": {"name": f"n{number}"}}, source=source).labels == {}
     assert len(source.cache) == 256
+
+
+def many_objects(source, count=300):
+    manifests = ({"metadata": {"name": f"n{n}", "labels": {"n": str(n)}}, "data": {"n": n}} for n in range(count))
+    return [Object.from_dict(manifest, source=source) for manifest in manifests]
+
+
+def kept_in_each_pass(objects, read, passes=3):
+    """Return how many values each further loop gets without decoding them again."""
+    values = [[read(obj) for obj in objects] for _ in range(passes)]
+    return [sum(map(operator.is_, *pair)) for pair in itertools.pairwise(values)]
+
+
+@pytest.mark.parametrize("read", [lambda obj: obj["data"], lambda obj: obj.labels, lambda obj: obj.metadata])
+def test_a_field_that_a_loop_decodes_for_the_second_time_is_kept(read):
+    objects = many_objects(ObjectSource())
+    assert kept_in_each_pass(objects, read) == [0, 300]
+    with pytest.raises(TypeError, match="read-only"):
+        read(objects[0])["n"] = 1
+
+
+def test_kept_fields_have_a_budget_which_freed_objects_give_back():
+    source = ObjectSource(cache=FieldCache(10_000))
+    for _ in range(3):
+        assert 40 < kept_in_each_pass(many_objects(source), lambda obj: obj["data"])[-1] < 50
 
 
 def test_an_object_larger_than_the_whole_cache_is_still_readable():

@@ -1,0 +1,60 @@
+"""`Projection`: reads the values that a function has derived from the objects of a cache."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, ItemsView, Iterator, KeysView, Mapping, ValuesView
+from contextlib import AbstractContextManager
+from typing import TypeVar
+
+from informers.key import KeyLike, ObjectKey, as_key
+
+T_co = TypeVar("T_co", covariant=True)
+
+Guard = Callable[[str | None], AbstractContextManager[object]]
+"""Is called before a read with the namespace that is read, or with None. Returns the lock to hold during the read."""
+
+
+class Projection(Mapping[ObjectKey, T_co]):
+    """A read-only mapping from the key of each cached object to a value. See `SharedInformer.add_projection`.
+
+    A projection follows the cache, and is thread-safe. `keys`, `values`, `items` and `copy` each describe one moment,
+    so you can loop over their results while the cache changes. A lookup sees the current state, in which an object may
+    be gone. So use `items` instead of looking up each key, and `copy` instead of ``dict(projection)``.
+
+    As with a `Lister`, a key may also be given as ``"namespace/name"``. The values are shared, so do not change them.
+    """
+
+    def __init__(self, values: dict[ObjectKey, T_co], guard: Guard) -> None:
+        self._values, self._guard = values, guard
+
+    def copy(self) -> dict[ObjectKey, T_co]:
+        """Return the current keys and values as a new dict."""
+        with self._guard(None):
+            return self._values.copy()
+
+    def keys(self) -> KeysView[ObjectKey]:
+        """Return the current keys."""
+        return self.copy().keys()
+
+    def values(self) -> ValuesView[T_co]:
+        """Return the current values."""
+        return self.copy().values()
+
+    def items(self) -> ItemsView[ObjectKey, T_co]:
+        """Return the current keys with their values."""
+        return self.copy().items()
+
+    def __getitem__(self, key: KeyLike) -> T_co:
+        key = as_key(key)
+        with self._guard(key.namespace):
+            return self._values[key]
+
+    def __iter__(self) -> Iterator[ObjectKey]:
+        return iter(self.copy())
+
+    def __len__(self) -> int:
+        with self._guard(None):
+            return len(self._values)
+
+    def __repr__(self) -> str:
+        return f"<Projection of {len(self._values)} objects>"
