@@ -8,9 +8,10 @@ sending the existing objects. Such a watch consists of several complete gzip str
 from __future__ import annotations
 
 import io
-import zlib
 from collections import deque
 from collections.abc import Iterable
+
+from zlib_ng import zlib_ng as zlib
 
 _GZIP_FORMAT = 16 + zlib.MAX_WBITS
 _PIECE = 64 << 10  # input bytes per zlib call; kept small, because zlib copies all input that it has not consumed

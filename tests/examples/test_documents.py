@@ -207,35 +207,26 @@ def test_the_opening_example_of_informers_lists_a_pod(capsys: pytest.CaptureFixt
     [{}, {"transform": lambda pod: Object.from_dict(pod | {"status": {}})}],
     ids=["whole pods", "with a transform"],
 )
-def test_the_repeated_scan_that_is_shown_reads_exactly_the_new_versions(options: dict[str, Any]) -> None:
+def test_the_projection_that_is_shown_follows_the_pods(options: dict[str, Any]) -> None:
     page = (ROOT / "docs/concepts/informers.md").read_text()
     shown: dict[str, Any] = {"__name__": "example"}
-    exec(next(block for block in python_blocks(page) if "known.get" in block), shown)
-    usage = shown["usage"] = Mock(wraps=shown["usage"])
+    exec(next(block for block in python_blocks(page) if "add_projection" in block), shown)
     client = FakeClient()
     pods = client.resource("v1", "Pod")
 
-    def create(name: str, node: str) -> Object:
+    def count_after_creating(name: str, node: str) -> dict[str, int]:
         spec = {"nodeName": node, "containers": [{"name": "c", "image": "i"}]}
-        return pods.create({"metadata": {"name": name, "namespace": "default"}, "spec": spec})
-
-    def scan_after(written: Object) -> tuple[dict[str, int], list[str]]:
-        informer.wait_for(written, timeout=30)
-        usage.reset_mock()
-        return containers.count_by_node(), sorted(call.args[0].name for call in usage.call_args_list)
+        informer.wait_for(pods.create({"metadata": {"name": name, "namespace": "default"}, "spec": spec}), timeout=30)
+        return nodes.count_pods()
 
     with SharedInformerFactory(client) as factory:
         informer = factory.informer("v1", "Pod", **options)
         factory.wait_for_sync(timeout=30)
-        containers = shown["Containers"](informer)
-        create("a", "left")
-        second = create("b", "left")
-        assert scan_after(second) == ({"left": 2}, ["a", "b"])
-        assert scan_after(second) == ({"left": 2}, [])
-        assert scan_after(pods.patch("default/a", {"metadata": {"labels": {"app": "web"}}})) == ({"left": 2}, ["a"])
+        nodes = shown["Nodes"](informer)
+        assert count_after_creating("a", "left") == {"left": 1}
+        assert count_after_creating("b", "left") == {"left": 2}
         pods.delete("default/b", grace_period=0)
-        assert scan_after(create("b", "right")) == ({"left": 1, "right": 1}, ["b"])
-        assert len(containers.known) == 2
+        assert count_after_creating("b", "right") == {"left": 1, "right": 1}
 
 
 def test_the_credential_that_is_shown_is_renewed_only_when_it_is_due_or_lost() -> None:

@@ -123,6 +123,7 @@ def test_a_reconcile_reads_a_projection_of_the_managers_informer():
 
     def setup(manager: Manager):
         names = manager.informers.informer("v1", "Secret").add_projection(lambda secret: secret.name)
+        manager.permit(("v1", "Secret"), "list", "watch")
         manager.controller("names", ("v1", "ConfigMap"), lambda key, context: seen.extend(names.values()))
 
     reconcile_once(setup, client, "default/configmap")
