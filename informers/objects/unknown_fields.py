@@ -7,12 +7,15 @@ the server, as happens with the typed clients of client-go.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections import defaultdict, deque
+from collections.abc import Callable, Hashable
+from functools import lru_cache
 from typing import Any
 
 # The fields that usually identify a list item (`x-kubernetes-list-map-keys`).
 _NAMES = frozenset({"name", "type", "uid"})
 _LIST_KEYS = _NAMES | {"containerPort", "devicePath", "mountPath", "port"}
+_CACHED_FIELDS = 1024  # each cached field takes one bit for every item of the list
 
 
 def keep_unknown_fields(stored: Any, before: Any, after: Any, path: str = "") -> Any:
@@ -81,9 +84,13 @@ def _merge_items(
     if len(stored) != len(before):
         raise ValueError(f"cannot keep the unknown fields in {path}: the model adds or drops items; use a patch")
     origins = match_items(before, after)
-    for old in sorted(set(range(len(before))) - set(origins.values())):
+    unmatched = sorted(set(range(len(before))) - set(origins.values()))
+    kept: defaultdict[Hashable, set[Hashable]] = defaultdict(set)  # the stored items that look alike in the model
+    for old in origins.values() if unmatched else ():
+        kept[hashable(before[old])].add(hashable(stored[old]))
+    for old in unmatched:
         maybe_renamed = len(origins) < len(after) and _has_unknown_fields(stored[old], before[old])
-        has_twin = any(before[kept] == before[old] and stored[kept] != stored[old] for kept in origins.values())
+        has_twin = not kept[hashable(before[old])] <= {hashable(stored[old])}
         if maybe_renamed or has_twin:
             raise ValueError(
                 f"cannot tell whether {path}[{old}] was changed or removed, and the list has fields that the model "
@@ -100,47 +107,91 @@ def match_items(before: list[Any], after: list[Any]) -> dict[int, int]:
 
     An item of `after` is left out if it is new, or if its counterpart in `before` cannot be identified.
     """
-    origins: dict[int, int] = {}
-    olds, news = dict(enumerate(before)), dict(enumerate(after))
-
-    def pair(new: int, old: int | None) -> None:
-        if old is not None:
-            origins[new] = old
-            del olds[old], news[new]
-
     same_length = len(before) == len(after)
-    for new, item in [*news.items()]:
-        pair(new, new if same_length and before[new] == item else None)
-    for new, item in [*news.items()]:
-        pair(new, next((old for old in olds if olds[old] == item), None))
-    if not olds or not news:
+    origins = {index: index for index, item in enumerate(after) if same_length and before[index] == item}
+    equal: defaultdict[Hashable, deque[int]] = defaultdict(deque)
+    for old, item in enumerate(before):
+        if old not in origins:
+            equal[hashable(item)].append(old)
+    for new, item in enumerate(after):
+        if new not in origins and (found := equal.get(hashable(item))):
+            origins[new] = found.popleft()
+    if len(origins) in (len(before), len(after)):
         return origins
     candidates = before[0] if isinstance(before[0], dict) else {}
     keys = [key for key in _LIST_KEYS if key in candidates and _identifies(key, before)]
-    for new, item in [*news.items()]:
-        old = _most_similar(item, olds, keys)
-        is_mutual = old is not None and (len(news) == 1 or _most_similar(olds[old], news, keys) == new)
-        pair(new, old if is_mutual else None)
+    olds = _Unmatched({old: before[old] for found in equal.values() for old in found}, keys)
+    news = _Unmatched({new: item for new, item in enumerate(after) if new not in origins}, keys)
+    for new, fields in [*news.fields.items()]:
+        best = olds.most_similar(fields)
+        if best is not None and news.most_similar(olds.fields[best]) == new:
+            origins[new] = best
+            olds.remove(best)
+            news.remove(new)
     if same_length and _NAMES.isdisjoint(keys) and all(new == old for new, old in origins.items()):
-        origins |= {index: index for index in news}  # no item has moved, so the unmatched items were edited in place
+        # No item has moved, so the unmatched items were edited in place.
+        origins |= {index: index for index in news.fields}
     return origins
+
+
+def hashable(value: Any) -> Hashable:
+    """Return a form of a JSON value that can be a dict key. Two forms are equal if and only if the values are equal.
+
+    >>> hashable({"a": [1], "b": 2}) == hashable({"b": 2, "a": [1]})
+    True
+    """
+    if isinstance(value, dict):
+        return frozenset(zip(value, map(hashable, value.values()), strict=True))
+    if isinstance(value, list | tuple):
+        return (isinstance(value, list), *map(hashable, value))
+    scalar: Hashable = value
+    return scalar
 
 
 def _identifies(key: str, items: list[Any]) -> bool:
     return len({repr(item[key]) for item in items if isinstance(item, dict) and key in item}) == len(items)
 
 
-def _most_similar(item: Any, candidates: dict[int, Any], keys: list[str]) -> int | None:
-    """Return the index of the candidate that agrees with `item` in the most fields.
+class _Unmatched:
+    """The items of a list that have no counterpart yet, indexed by their fields. A field is a name with its value.
 
-    Only the fields named in `keys` are compared, or all fields of `item` if `keys` is empty. Return None if there is a
-    tie or if no value matches.
+    :param items: the items by their index in the list
+    :param keys: the names of the fields to compare; if empty, all fields are compared
     """
-    scores = {
-        index: sum(key in item and key in other and item[key] == other[key] for key in keys or item)
-        for index, other in candidates.items()
-        if isinstance(item, dict) and isinstance(other, dict)
-    }
-    highest = max(scores.values(), default=0)
-    best = [index for index, score in scores.items() if score == highest]
-    return best[0] if highest and len(best) == 1 else None
+
+    def __init__(self, items: dict[int, Any], keys: list[str]) -> None:
+        self.fields: dict[int, list[Hashable]] = {}
+        holders: defaultdict[Hashable, list[int]] = defaultdict(list)
+        for index, item in items.items():
+            names = (item.keys() & keys if keys else item) if isinstance(item, dict) else ()
+            self.fields[index] = [(name, hashable(item[name])) for name in names]
+            for field in self.fields[index]:
+                holders[field].append(index)
+        self._holders = holders
+        self._holder_bits = lru_cache(_CACHED_FIELDS)(lambda field: sum(1 << index for index in holders[field]))
+        self._removed_bits = 0
+
+    def remove(self, index: int) -> None:
+        del self.fields[index]
+        self._removed_bits |= 1 << index
+
+    def most_similar(self, fields: list[Hashable]) -> int | None:
+        """Return the index of the item that has the most of `fields`, or None if there is a tie or no item has any."""
+        shared = [field for field in fields if field in self._holders]
+        # Usually one field is unique, and its item has all the other fields too. No other item can score as high.
+        rarest: list[int] = min((self._holders[field] for field in shared), key=len, default=[])
+        if len(rarest) == 1 and set(shared).issubset(self.fields.get(rarest[0], ())):
+            return rarest[0]
+        # Thousands of items may share a field, so count for all items at once. Each item is one bit of an integer,
+        # and `digits[n]` holds the nth binary digit of every item's score.
+        digits: list[int] = []
+        for field in shared:
+            carry = self._holder_bits(field) & ~self._removed_bits
+            for place, digit in enumerate(digits):
+                digits[place], carry = digit ^ carry, digit & carry
+            if carry:
+                digits.append(carry)
+        best = digits.pop() if digits else 0
+        for digit in reversed(digits):
+            best = best & digit or best
+        return best.bit_length() - 1 if best.bit_count() == 1 else None

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from informers.objects.unknown_fields import keep_unknown_fields
+from informers.objects.unknown_fields import hashable, keep_unknown_fields, match_items
 
 A, B = {"name": "a", "image": "1", "x": 1}, {"name": "b", "image": "1", "x": 2}
 TCP, UDP = {"port": 53, "protocol": "TCP", "x": 1}, {"port": 53, "protocol": "UDP", "x": 2}
@@ -60,3 +60,42 @@ def test_an_ambiguous_edit_is_refused(stored, edited):
 
 def test_an_unchanged_value_keeps_its_spelling():
     assert keep_unknown_fields({"at": "1.0"}, {"at": "1"}, {"at": "1", "n": 2}) == {"at": "1.0", "n": 2}
+
+
+MATCHES = {
+    "duplicates pair up in order": (["a", "b", "a"], ["b", "a", "a", "a"], {0: 1, 1: 0, 2: 2}),
+    "the most fields win": (
+        [{"a": 1, "b": 1, "c": 0}, {"a": 1, "b": 0, "c": 1}, {"a": 1, "b": 1, "c": 1}],
+        [{"a": 1, "b": 1, "c": 1, "d": 1}],
+        {0: 2},
+    ),
+    "two common fields beat a unique one": (
+        [{"a": 1}, {"b": 1}, {"c": 1}, {"b": 1, "c": 1}],
+        [{"a": 1, "b": 1, "c": 1}],
+        {0: 3},
+    ),
+    "a tie among the old items": ([{"a": 1, "b": 1}, {"a": 1, "b": 2}], [{"a": 1}], {}),
+    "a tie among the new items": ([{"a": 1}], [{"a": 1, "b": 1}, {"a": 1, "b": 2}], {}),
+    "a matched item causes no tie": (
+        [{"a": 1, "b": 1}, {"a": 1, "b": 2}],
+        [{"a": 1, "b": 2, "c": 1}, {"a": 1}],
+        {0: 1, 1: 0},
+    ),
+}
+
+
+@pytest.mark.parametrize(("before", "after", "origins"), MATCHES.values(), ids=MATCHES)
+def test_items_without_names_are_matched_by_their_fields(before, after, origins):
+    assert match_items(before, after) == origins
+
+
+VALUES = st.recursive(
+    st.sampled_from([None, 1, True, 1.0, "a"]),
+    lambda inner: st.lists(inner, max_size=2) | st.tuples(inner) | st.dictionaries(st.sampled_from("ab"), inner),
+    max_leaves=3,
+)
+
+
+@given(VALUES, VALUES)
+def test_hashable_forms_are_equal_exactly_if_the_values_are(one, other):
+    assert (len({hashable(one), hashable(other)}) == 1) == (one == other)
