@@ -48,7 +48,9 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
             request.old = _decode(review.old_object, webhook.kind)
         except ValueError as error:  # the stored object is invalid; only warn, because this update may repair it
             request.warn(f"the stored object is invalid, so the update is checked like a new object: {error}")
-    before = to_json(obj) if webhook.mutating else {}
+    # A model class may drop or reformat fields, so only the function's changes are applied to the object that was sent.
+    # If the kind has no model class, the function changes that object itself.
+    before = to_json(obj) if webhook.mutating and obj is not sent else None
     result = webhook.function(obj, request)
     # The webhook function must return None, so treat any other result as a mistake. The function's author may think
     # that returning False denies the request, or that a returned copy is stored. Ignoring the result would silently
@@ -60,11 +62,8 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
         return _denial(review, request.denials, request.warnings)
     if not webhook.mutating:
         return allow(warnings=request.warnings)
-    # The patch needs the object as it was before the webhook function ran. That is normally `sent`, the dict from the
-    # review. But if the kind has no model class, the function received `sent` itself and may have modified it. In that
-    # case, use the copy `before`.
-    stored = before if obj is sent else sent
-    return patch(apply_changes(stored, before, to_json(obj)), warnings=request.warnings)
+    after = to_json(obj)
+    return patch(after if before is None else apply_changes(sent, before, after), warnings=request.warnings)
 
 
 def _decode(data: Json, kind: Kind) -> Any:

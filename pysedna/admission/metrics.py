@@ -23,23 +23,23 @@ class AdmissionMetrics:
     """
 
     def __init__(self, registry: CollectorRegistry, paths: Iterable[str]) -> None:
-        self._seconds = Histogram(
+        seconds = Histogram(
             f"{_PREFIX}_latency_seconds", "Duration of reviews", ["webhook"], registry=registry, buckets=_SECONDS
         )
-        self._requests = Counter(
+        requests = Counter(
             f"{_PREFIX}_requests", "Total number of reviews by HTTP status code", ["webhook", "code"], registry=registry
         )
-        self._results = Counter(
+        results = Counter(
             "pysedna_webhook_reviews", "Total number of reviews by result", ["webhook", "result"], registry=registry
         )
         self._panics = Counter(f"{_PREFIX}_panics", "Total number of exceptions in handlers", registry=registry)
         gauge = Gauge(f"{_PREFIX}_requests_in_flight", "Number of unanswered reviews", ["webhook"], registry=registry)
         self._in_flight = {path: gauge.labels(path) for path in paths}
-        for path in self._in_flight:
-            self._seconds.labels(path)
-            for result, code in _CODES.items():
-                self._requests.labels(path, code)
-                self._results.labels(path, result)
+        self._series = {
+            (path, result): (seconds.labels(path), requests.labels(path, code), results.labels(path, result))
+            for path in self._in_flight
+            for result, code in _CODES.items()
+        }
 
     def in_flight(self, path: str) -> AbstractContextManager[object]:
         """Return a context manager that counts a request as in flight while the block runs."""
@@ -47,8 +47,9 @@ class AdmissionMetrics:
 
     def observe(self, path: str, result: str, seconds: float) -> None:
         """Record the result and the duration of one review."""
-        self._seconds.labels(path).observe(seconds)
-        self._requests.labels(path, _CODES[result]).inc()
-        self._results.labels(path, result).inc()
+        histogram, requests, results = self._series[path, result]
+        histogram.observe(seconds)
+        requests.inc()
+        results.inc()
         if result == "failed":
             self._panics.inc()

@@ -10,10 +10,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, Literal, TypeVar
 
-import jsonpatch
 import msgspec
 
 from informers import ApiError, Json
+from pysedna.admission.json_patch import json_patch
 
 _MAX_FIELD = 128  # maximum size of the request's uid and of its operation, in bytes
 _MAX_TEXT = 16 << 10  # maximum characters in a message or warning, which may quote large parts of the request
@@ -167,37 +167,45 @@ class _Review(msgspec.Struct, Generic[_R]):
     request: _R
 
 
+_REQUEST = msgspec.json.Decoder(_Review[Request])
+_HEADER = msgspec.json.Decoder(_Review[_Header])
+_OUTLINES = msgspec.json.Decoder(_Review[_Outlines])
+_FIELDS = msgspec.json.Decoder(dict[str, msgspec.Raw])
+_STRINGS = msgspec.json.Decoder(list[str])
+_STRING = msgspec.json.Decoder(str)
+
+
 def decode(body: bytes) -> Request:
     """Read the request from an AdmissionReview. Raises ValueError."""
-    return _decode(body, _Review[Request]).request
+    return _decode(body, _REQUEST).request
 
 
 def decode_uid(body: bytes) -> str:
     """Read the uid of the request, without decoding its objects. Raises ValueError."""
-    header = _decode(body, _Review[_Header]).request
+    header = _decode(body, _HEADER).request
     if max(len(header.uid), len(header.operation)) > _MAX_FIELD:
         raise ValueError(f"expected an AdmissionReview: uid and operation can have at most {_MAX_FIELD} bytes")
-    return _decode(bytes(header.uid), str)
+    return _decode(bytes(header.uid), _STRING)
 
 
 def review_only_releases(body: bytes) -> bool:
     """Apply `only_releases` to an AdmissionReview whose objects are too large or too odd to be decoded."""
 
     def with_finalizers(fields: dict[str, msgspec.Raw]) -> Json:
-        metadata = _decode(bytes(fields["metadata"]), dict[str, msgspec.Raw])
-        finalizers = _decode(bytes(metadata.get("finalizers", b"[]")), list[str])
+        metadata = _decode(bytes(fields["metadata"]), _FIELDS)
+        finalizers = _decode(bytes(metadata.get("finalizers", b"[]")), _STRINGS)
         return {**fields, "metadata": {**metadata, "finalizers": finalizers}}
 
     try:
-        request = _decode(body, _Review[_Outlines]).request
+        request = _decode(body, _OUTLINES).request
         return only_releases(with_finalizers(request.object or {}), with_finalizers(request.old_object or {}))
     except (KeyError, ValueError):  # an object is absent, as in a CREATE, or is invalid
         return False
 
 
-def _decode(body: bytes, schema: type[_R]) -> _R:
+def _decode(body: bytes, decoder: msgspec.json.Decoder[_R]) -> _R:
     try:
-        return msgspec.json.decode(body, type=schema)
+        return decoder.decode(body)
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
         raise ValueError(f"expected an AdmissionReview: {error}") from error
 
@@ -220,7 +228,7 @@ def encode(body: bytes, uid: str, response: Response) -> bytes:
         if request.object is None:
             raise ValueError(f"{request.operation} has no object to change")
         changed = msgspec.to_builtins(response.object, str_keys=True)
-        if operations := jsonpatch.make_patch(request.object, changed).patch:
+        if operations := [*json_patch(request.object, changed)]:
             answer["patchType"] = "JSONPatch"
             answer["patch"] = base64.b64encode(msgspec.json.encode(operations)).decode()
     return msgspec.json.encode({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": answer})

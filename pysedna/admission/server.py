@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import logging
-import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import Future
+from collections.abc import Mapping, Sequence
 from functools import partial
-from queue import SimpleQueue
 from types import TracebackType
 
 import msgspec
@@ -34,12 +30,13 @@ from pysedna.admission.review import (
 from pysedna.controller.webhooks.conversion import CONVERSION_PATH, Conversion
 from pysedna.serving.addresses import parse_address
 from pysedna.serving.connections import Limits
-from pysedna.serving.json_size import check_decoded_size, decoded_size
+from pysedna.serving.json_size import check_decoded_size, decodes_within
 
 with needs_extra("webhook", "a webhook"):
     from aiohttp import web
 
-    from pysedna.serving.http import HttpServer, activate, text_error
+    from pysedna.admission.workers import Workers
+    from pysedna.serving.http import HttpServer, text_error
 
 # A review contains the old and the new object, and etcd stores objects of up to 1.5 MiB. In JSON, the API server writes
 # six bytes for a character such as "<". So the limit for a request body has to be above 18 MiB. A larger review gets an
@@ -96,15 +93,12 @@ class AdmissionServer:
 
     def start(self) -> None:
         """Start to listen. Raises OSError if the address is not available."""
-        self._small = {path: asyncio.Semaphore(_THREADS) for path in self._reviewers}
-        self._large = asyncio.Semaphore(1)
-        server = HttpServer("admission-https", self._handle, _LIMITS, tls=self._certificate.context)
-        self._large_reviews: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
-        server.start(*self._address)
+        self._small = {path: Workers("admission-review", _THREADS) for path in self._reviewers}
         # Handle all large reviews on one thread, to limit memory use. The C allocator keeps the memory that a thread
         # has freed for later use by that thread. So every thread that handled a large review would keep a large block.
-        self._worker = threading.Thread(target=_work, args=(self._large_reviews,), name="admission-large", daemon=True)
-        self._worker.start()
+        self._large = Workers("admission-large", 1)
+        server = HttpServer("admission-https", self._handle, _LIMITS, tls=self._certificate.context)
+        server.start(*self._address)
         self._server = server
 
     def stop(self, timeout: float = 10.0) -> bool:
@@ -117,8 +111,8 @@ class AdmissionServer:
             return True
         deadline = time.monotonic() + timeout
         server.stop(grace=timeout)
-        self._large_reviews.put(None)
-        self._worker.join(deadline - time.monotonic())
+        for workers in (*self._small.values(), self._large):
+            workers.stop(deadline)
         return server.drained
 
     def check(self) -> None:
@@ -178,33 +172,11 @@ class AdmissionServer:
             return response
         if request.path not in self._reviewers:
             return text_error(404, f"use {' or '.join(self._reviewers)}")
-        result: Future[tuple[int, str, bytes]] = Future()
-        result.set_running_or_notify_cancel()
-
-        def respond(path: str, body: bytes) -> None:
-            try:
-                result.set_result(self.respond(path, body))
-            except Exception as error:  # noqa: BLE001 - the future raises it again on the event loop
-                result.set_exception(error)
-
-        small = len(body) <= _SMALL_BODY and decoded_size(body) <= _SMALL_DECODED
+        small = len(body) <= _SMALL_BODY and decodes_within(body, _SMALL_DECODED)
+        workers = self._small[request.path] if small else self._large
         with self._metrics.in_flight(request.path):
-            async with self._small[request.path] if small else self._large:
-                activate()
-                review = partial(respond, request.path, body)
-                # Use a daemon thread instead of an executor, so that the process can exit even if a handler hangs.
-                if small:
-                    threading.Thread(target=review, name="admission-review", daemon=True).start()
-                else:
-                    self._large_reviews.put(review)
-                status, content_type, answer = await asyncio.wrap_future(result)
+            status, content_type, answer = await workers.run(partial(self.respond, request.path, body))
         return web.Response(status=status, body=answer, headers={"Content-Type": content_type})
-
-
-def _work(reviews: SimpleQueue[Callable[[], None] | None]) -> None:
-    while review := reviews.get():
-        review()
-        del review  # free the request body while waiting for the next review
 
 
 def _read(body: bytes, *, was_cut: bool) -> Request | Response:

@@ -20,9 +20,15 @@ def decoded_size(text: bytes) -> int:
     return size + _STRING * (quotes // 2)
 
 
+def decodes_within(text: bytes, limit: int) -> bool:
+    """Return whether decoding `text` takes at most `limit` bytes. A short text does not have to be measured."""
+    return len(text) * _DICT <= limit or decoded_size(text) <= limit
+
+
 def check_decoded_size(text: bytes, limit: int) -> None:
     """Raise ValueError if decoding `text` would take more than `limit` bytes."""
-    if len(text) * _DICT > limit and (size := decoded_size(text)) > limit:
+    if not decodes_within(text, limit):
+        size = decoded_size(text)
         raise ValueError(f"decoding it would take {size / 2**20:.1f} MiB of memory; the limit is {limit / 2**20:g} MiB")
 
 

@@ -112,6 +112,20 @@ def test_the_patch_leads_from_the_old_object_to_the_new_one(old: Json, new: Json
     assert json.dumps(patched, sort_keys=True) == json.dumps(new, sort_keys=True)
 
 
+@pytest.mark.parametrize(
+    ("old", "new", "operation"),
+    [
+        ([{"b": 1}], [{"b": True}], {"op": "replace", "path": "/a/0/b", "value": True}),
+        ({"~": 1, "b": 2}, {"b": 2}, {"op": "remove", "path": "/a/~0"}),
+        ([{"b": 1}], [{"b": 0}, {"b": 1}], {"op": "add", "path": "/a/0", "value": {"b": 0}}),
+    ],
+    ids=["number becomes boolean", "field removed", "item inserted"],
+)
+def test_the_patch_contains_only_the_change(old: Any, new: Any, operation: Json) -> None:
+    response = json.loads(encode(body(object={"a": old}), "1", patch({"a": new})))["response"]
+    assert json.loads(base64.b64decode(response["patch"])) == [operation]
+
+
 def test_a_handler_that_fails_rejects_the_request(certificate: Certificate, caplog: pytest.LogCaptureFixture) -> None:
     def broken(request: Request) -> Any:
         raise KeyError("tier")

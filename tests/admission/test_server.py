@@ -9,6 +9,7 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
+from contextvars import ContextVar
 from http.client import HTTPSConnection
 from pathlib import Path
 from urllib.request import urlopen
@@ -181,6 +182,21 @@ def test_a_handler_that_hangs_does_not_block_other_paths(pair: tuple[Path, Path]
             stack.enter_context(connect(server.port, pair[0])).request("POST", "/hang", review("slow"))
             assert reached.acquire(timeout=30)
         assert ask(stack.enter_context(connect(server.port, pair[0])), review("other"))[0] == 200
+
+
+def test_reviews_share_a_thread_but_no_context_and_the_thread_ends_with_the_server(pair: tuple[Path, Path]) -> None:
+    variable, seen = ContextVar("uid", default=""), set()
+
+    def handler(request: Request) -> Response:
+        seen.add((threading.current_thread(), variable.get()))
+        variable.set(request.uid)
+        return allow()
+
+    server = AdmissionServer("127.0.0.1:0", Certificate(*pair), {PATH: handler})
+    with server, connect(server.port, pair[0]) as connection:
+        for uid in "abc":
+            assert ask(connection, review(uid))[0] == 200
+    assert [(thread.is_alive(), value) for thread, value in seen] == [(False, "")]
 
 
 def test_large_reviews_do_not_keep_small_ones_waiting(pair: tuple[Path, Path]) -> None:
