@@ -1,7 +1,8 @@
 """Computes the JSON patch (RFC 6902) that a mutating webhook returns.
 
-A webhook usually changes a few fields of a large object, and `jsonpatch` is slow to compare all the other fields. So
-this module skips what has not changed, and leaves only the hard case to `jsonpatch`: a list that has grown or shrunk.
+A webhook usually changes a few fields of a large object. The library `jsonpatch` is slow to compare all the other
+fields, and its search for a short patch takes quadratic time on a long list. The API server applies the patch to
+exactly the object that it has sent, so the patch only has to be correct.
 """
 
 from __future__ import annotations
@@ -9,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-import jsonpatch
 import msgspec
 
 from informers import Json
@@ -30,15 +30,23 @@ def json_patch(old: Any, new: Any, path: str = "") -> Iterator[Json]:
                 yield {"op": "add", "path": _pointer(path, name), "value": value}
             elif _differ(old[name], value):
                 yield from json_patch(old[name], value, _pointer(path, name))
-    elif not (isinstance(old, list) and isinstance(new, list | tuple)):
-        yield {"op": "replace", "path": path, "value": new}
-    elif len(old) == len(new):
-        for index, value in enumerate(new):
-            if _differ(old[index], value):
-                yield from json_patch(old[index], value, f"{path}/{index}")
+    elif isinstance(old, list) and isinstance(new, list | tuple):
+        yield from _list_patch([*old], [*new], path)
     else:
-        for operation in jsonpatch.make_patch(old, [*new]).patch:
-            yield operation | {name: path + operation[name] for name in ("path", "from") if name in operation}
+        yield {"op": "replace", "path": path, "value": new}
+
+
+def _list_patch(old: list[Any], new: list[Any], path: str) -> Iterator[Json]:
+    # Drop the common end first. Otherwise an item that is inserted at the front would change all items after it.
+    while old and new and not _differ(old[-1], new[-1]):
+        del old[-1], new[-1]
+    for index in reversed(range(len(new), len(old))):
+        yield {"op": "remove", "path": f"{path}/{index}"}
+    for index, value in enumerate(new):
+        if index >= len(old):
+            yield {"op": "add", "path": f"{path}/{index}", "value": value}
+        elif _differ(old[index], value):
+            yield from json_patch(old[index], value, f"{path}/{index}")
 
 
 def _differ(old: Any, new: Any) -> bool:
