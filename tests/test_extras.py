@@ -108,7 +108,7 @@ def test_a_package_can_be_imported_or_names_its_extra(tmp_path: Path) -> None:
     result = run_without_extras(IMPORT_PACKAGES, [*packages, "pysedna.sedna.testing.local_controller"], tmp_path)
     assert result.stderr == ""
     refused = set(result.stdout.split())
-    assert refused >= {"pysedna.admission", "pysedna.testing.cluster", "qrm.plugin"}
+    assert refused >= {"pysedna.testing.cluster", "qrm.plugin"}
     assert not refused & {"workqueue", "informers", "leaderelection", "qrm", "pysedna.controller", "pysedna.sedna.jobs"}
 
 

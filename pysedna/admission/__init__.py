@@ -4,10 +4,7 @@
 `pysedna.testing.local_webhooks` in a test.
 """
 
-from informers.support import needs_extra
 from pysedna.admission.certificate import Certificate
-
-with needs_extra("webhook", "a webhook"):
-    from pysedna.admission.serve import serve_webhooks
+from pysedna.admission.serve import serve_webhooks
 
 __all__ = ["Certificate", "serve_webhooks"]
