@@ -65,13 +65,9 @@ class Table:
             for row in rows:
                 self.rounds.setdefault(row, []).append(figures[row])
 
-    def values(self, row: str, column: str, base: str | None = None) -> list[float]:
-        """Return a figure of each round, divided by that of `base` in the same round. Empty if a row is missing."""
-        values = [figures[column] for figures in self.rounds.get(row, []) if column in figures]
-        if base is None:
-            return values
-        pairs = zip(values, self.values(base, column), strict=False)
-        return [value / other for value, other in pairs]
+    def values(self, row: str, column: str) -> list[float]:
+        """Return a figure of each round. Empty if the row is missing."""
+        return [figures[column] for figures in self.rounds.get(row, []) if column in figures]
 
     def markdown(self) -> str:
         """Return the description, the medians, the builds and the stamp."""

@@ -1,10 +1,13 @@
 """What the page says about measurements."""
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 import questions
+from hypothesis import example, given
+from hypothesis import strategies as st
 from programs import Program
 from report import Figures, Table, number
 from run import publish
@@ -17,7 +20,8 @@ def taking(*seconds: float) -> Callable[[], Figures]:
 @pytest.mark.parametrize(
     ("row", "base", "text"),
     [
-        ("ours", "theirs", "3.0<br>**2.0×** <small>(0.75–3.0)</small>"),
+        ("ours", "theirs", "3.0<br>**1.0×** <small>(0.75–3.0)</small>"),
+        ("ours", "zero", "3.0 <small>(2.0–9.0)</small>"),
         ("theirs", "theirs", "3.0"),
         ("ours", None, "3.0 <small>(2.0–9.0)</small>"),
         ("steady", None, "5.0"),
@@ -26,10 +30,22 @@ def taking(*seconds: float) -> Callable[[], Figures]:
         ("unknown", "theirs", ""),
     ],
 )
-def test_a_cell_has_the_median_and_the_ratios_within_each_round(row: str, base: str | None, text: str) -> None:
+def test_a_cell_has_the_median_and_the_ratio_of_the_medians(row: str, base: str | None, text: str) -> None:
     table = Table("Title", "About.", missing={"absent": "Go is not installed"})
-    table.measure({"ours": taking(2, 3, 9), "theirs": taking(1, 4, 3), "steady": taking(5, 5, 5)}, rounds=3)
+    rows = {"ours": taking(2, 3, 9), "theirs": taking(1, 4, 3), "steady": taking(5, 5, 5), "zero": taking(0, 1, 1)}
+    table.measure(rows, rounds=3)
     assert questions.cell(table, row, "s", base) == text
+
+
+@given(st.lists(st.tuples(st.floats(0.001, 1000), st.floats(0.001, 1000)), min_size=1, max_size=7))
+@example([(0.038, 1.7), (0.54, 0.027)])
+def test_a_ratio_differs_from_that_of_the_printed_figures_only_by_rounding(rounds: list[tuple[float, float]]) -> None:
+    table = Table("Title", "About.")
+    ours, theirs = zip(*rounds, strict=True)
+    table.measure({"ours": taking(*ours), "theirs": taking(*theirs)}, len(rounds))
+    cells = " ".join(questions.cell(table, row, "s", "theirs") for row in ("theirs", "ours"))
+    base, figure, ratio, *_ = map(float, re.findall(r"[\d.]+", cells.replace(",", "")))
+    assert ratio == pytest.approx(figure / base, rel=0.16)  # rounding to two digits changes each number by up to 5%
 
 
 def test_a_peer_that_is_not_installed_is_not_measured() -> None:
