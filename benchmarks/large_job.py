@@ -23,7 +23,9 @@ from informers.objects import rfc3339
 TRAINING = ("example.com/v1", "Training")
 CREATION, EVENT, PER_POD = "creation, CPU ms per pod", "one event, CPU ms", "one event, CPU µs per pod"
 LIFE, RECONCILES, MEMORY = "life, CPU ms per pod", "life, reconciles", "peak MB"
-EVENTS, WRITES_PER_SECOND = 7, 100
+EVENTS = {100: 7, 1000: 20}
+"""How many single events are measured, by the number of pods. Go's times for the large job scatter threefold."""
+WRITES_PER_SECOND = 100
 REST_SECONDS = 1.2  # pysedna lets a status event wait for up to a second
 
 ABOUT = """
@@ -31,34 +33,38 @@ In this benchmark, one job has {few:,} or {many:,} pods. The operator creates th
 job's status. Both operators have one worker, and neither updates a pod that exists. All times are CPU times of the
 operator.
 
-- *One event* is the cost of a change to the status of one pod. It is the median of {events} such changes.
+- *One event* is the cost of a change to the status of one pod. It is the mean of {events[100]} such changes in
+  the small job, and of {events[1000]} in the large job.
 - In the *life* of the job, each pod becomes Running and later Succeeded, with at most {rate} changes per second.
 """
 
 
 def compare(setting: Setting) -> Table:
     """Measure the operators in pysedna and controller-runtime, each with a job of 100 pods and a job of 1,000 pods."""
-    few, many = setting.size(100), setting.size(1000)
+    few, many = map(setting.size, EVENTS)
     table = Table("One job with many pods", ABOUT.format(few=few, many=many, events=EVENTS, rate=WRITES_PER_SECOND))
-    rows = {f"{library}, {size:,} pods": (library, size) for size in (few, many) for library in (GO, OURS)}
+    rows = {
+        f"{library}, {setting.size(size):,} pods": (library, setting.size(size), setting.size(events))
+        for size, events in EVENTS.items()
+        for library in (GO, OURS)
+    }
     known = builds(setting.programs, (GO, OURS))
-    table.builds = {row: known[library] for row, (library, _) in rows.items()}
+    table.builds = {row: known[library] for row, (library, *_) in rows.items()}
     setting.cluster.install_crds([CRD])
     table.measure({row: partial(measure, setting, *arguments) for row, arguments in rows.items()}, setting.rounds)
     return table
 
 
-def measure(setting: Setting, library: str, size: int) -> Figures:
+def measure(setting: Setting, library: str, size: int, event_count: int) -> Figures:
     """Let an operator run one job in a new namespace."""
     cluster, programs = setting.cluster, setting.programs
     cluster.clear("pods", "example.com/trainings")
     namespace = cluster.new_namespace()
     pods, jobs = cluster.client.resource(*POD), cluster.client.resource(*TRAINING)
-    run = ("-m", "pysedna", "run", "--no-leader-elect", "--log-level=warning", "--namespace", namespace)
     command = (
         programs.go.command("training", namespace)
         if library == GO
-        else programs.ours.command(*run, PEERS / "training.py")
+        else programs.operator(PEERS / "training.py", namespace)
     )
 
     def cost(action: Callable[[], object], is_done: Callable[[], bool] = lambda: True) -> tuple[float, int]:
@@ -92,14 +98,14 @@ def measure(setting: Setting, library: str, size: int) -> Figures:
         creation, _ = cost(partial(jobs.patch, f"{namespace}/job", {"spec": {"replicas": size}}), has_pods)
         start = cost(partial(report_all, "Running"), partial(has_counted, "Running"))
         events = []
-        for number in range(2 if setting.quick else EVENTS):
+        for number in range(event_count):
             time.sleep(0 if setting.quick else REST_SECONDS)
             events.append(cost(partial(report, 0, "Running", f"change {number}"))[0])
         end = cost(partial(report_all, "Succeeded"), partial(has_counted, "Succeeded"))
         return {
             CREATION: creation / size,
-            EVENT: statistics.median(events),
-            PER_POD: 1000 * statistics.median(events) / size,
+            EVENT: statistics.mean(events),
+            PER_POD: 1000 * statistics.mean(events) / size,
             LIFE: (start[0] + end[0]) / size,
             RECONCILES: start[1] + end[1],
             MEMORY: operator.peak_mb(),

@@ -169,20 +169,16 @@ def builds(programs: Programs, rows: Iterable[str]) -> dict[str, str]:
 
 def command(programs: Programs, row: str, namespace: str) -> list[str | Path]:
     """Return the command that runs the operator of a row. The namespace "" stands for all namespaces."""
-    scope = ("--namespace", namespace) if namespace else ()
-    pysedna = ("-m", "pysedna", "run", "--no-leader-elect", "--log-level=warning", *scope)
-    kopf = ("-m", "kopf", "run", "--standalone", "--quiet", *scope)
-    program, arguments = {
-        GO: (programs.go, ["operator", namespace]),
-        GO_WAVES: (programs.go, ["waves", namespace]),
-        GO_APPLY: (programs.go, ["apply", namespace]),
-        CLIENT_GO: (programs.go, ["plain", namespace]),
-        OURS_PLAIN: (programs.ours, [f"{PEERS}/ours_plain.py"]),
-        OURS: (programs.ours, [*pysedna, f"{PEERS}/ours.py"]),
-        OURS_ASYNC: (programs.ours, [*pysedna, f"{PEERS}/ours_async.py"]),
-        KOPF: (programs.python_peers, [*kopf, f"{PEERS}/with_kopf.py"]),
-    }[row]
-    return program.command(*arguments)
+    return {
+        GO: partial(programs.go.command, "operator", namespace),
+        GO_WAVES: partial(programs.go.command, "waves", namespace),
+        GO_APPLY: partial(programs.go.command, "apply", namespace),
+        CLIENT_GO: partial(programs.go.command, "plain", namespace),
+        OURS_PLAIN: partial(programs.ours.command, PEERS / "ours_plain.py"),
+        OURS: partial(programs.operator, PEERS / "ours.py", namespace),
+        OURS_ASYNC: partial(programs.operator, PEERS / "ours_async.py", namespace),
+        KOPF: partial(programs.kopf_operator, PEERS / "with_kopf.py", namespace),
+    }[row]()
 
 
 def clear(cluster: Cluster) -> None:

@@ -66,9 +66,12 @@ class Process:
             self.line_count += 1
             self.lines.setdefault(line.strip(), time.monotonic())
 
-    def proceed(self) -> None:
-        """Send the line that it waits for."""
+    def ask(self, what: str) -> str:
+        """Send the line that it waits for, and return its next new line. `what` is as for `wait_until`."""
+        known = len(self.lines)
         print(file=self._process.stdin, flush=True)
+        self.wait_until(lambda: len(self.lines) > known, what)
+        return [*self.lines][known]
 
     @contextmanager
     def paused(self) -> Iterator[None]:

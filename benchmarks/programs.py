@@ -67,11 +67,24 @@ class Programs:
             _attempt(_build_go_peer) if go else Program(),
         )
 
+    def operator(self, file: Path, namespace: str, *options: str) -> list[str | Path]:
+        """Return the command that runs an operator in pysedna. The namespace "" stands for all namespaces."""
+        run = ("-m", "pysedna", "run", "--no-leader-elect", "--log-level=warning")
+        return self.ours.command(*run, *_scope(namespace), *options, file)
+
+    def kopf_operator(self, file: Path, namespace: str) -> list[str | Path]:
+        """Return the command that runs an operator in kopf. Raises NotAvailableError."""
+        return self.python_peers.command("-m", "kopf", "run", "--standalone", "--quiet", *_scope(namespace), file)
+
 
 def version(package: str) -> str:
     """Return the pinned version of a Python package or a Go module."""
     pins = REQUIREMENTS.read_text() + (PEERS / "go" / "go.mod").read_text()
     return str(re.findall(rf"(?:^|/){package}(?:==| v)(\S+)", pins, re.MULTILINE)[0])
+
+
+def _scope(namespace: str) -> list[str]:
+    return ["--namespace", namespace] if namespace else []
 
 
 def _attempt(install: Callable[[], Program]) -> Program:
@@ -84,8 +97,8 @@ def _attempt(install: Callable[[], Program]) -> Program:
 
 def _install_pysedna() -> Program:
     constraints = ROOT / "constraints.txt"
-    sources = [bytes(ROOT), constraints.read_bytes(), (ROOT / "setup.cfg").read_bytes()]
-    return _environment("pysedna", sources, f"--constraint={constraints}", f"--editable={ROOT}[models]")
+    sources = [constraints.read_bytes(), (ROOT / "setup.cfg").read_bytes()]
+    return _environment("pysedna", sources, f"--constraint={constraints}", f"--editable={ROOT}[models,webhook]")
 
 
 def _install_python_peers() -> Program:
@@ -99,7 +112,7 @@ def _environment(name: str, sources: list[bytes], *pip_arguments: str) -> Progra
         _run(base, "-m", "venv", folder)
         _run(folder / "bin" / "python", "-m", "pip", "install", "--quiet", *pip_arguments)
 
-    return _python(_cached(name, [bytes(base), *sources], make) / "bin" / "python")
+    return _python(_cached(name, [bytes(base), *sources, *map(str.encode, pip_arguments)], make) / "bin" / "python")
 
 
 def _interpreter() -> Path:

@@ -1,33 +1,41 @@
-"""An informer of pods in pysedna: `lister.py NAMESPACE [watch_list=BOOL] [compress=BOOL] [dicts=BOOL]`.
+"""An informer of pods in pysedna: `lister.py NAMESPACE [OPTION=VALUE]...`. See ../lists.py.
 
-See ../lists.py.
+The options are `watch_list=BOOL`, `compress=BOOL`, `indexes=COUNT` and `dicts=BOOL`.
 """
 
 import sys
+from ast import literal_eval
 
 import msgspec
-from reading import EVERY, INDEX, SELECTOR, STRUCT, report
+from reading import INDEX, SELECTOR, STRUCT, report
 
 from informers import Client, ReflectorConfig, SharedInformerFactory, field_index
 
 APP = "app.kubernetes.io/name"
+INDEXERS = {
+    "nodeName": lambda pod: [pod["spec"]["nodeName"]],
+    "configMap": lambda pod: [each["configMap"]["name"] for each in pod["spec"]["volumes"] if "configMap" in each],
+    "image": lambda pod: [container["image"] for container in pod["spec"]["containers"]],
+    "serviceAccount": lambda pod: [pod["spec"].get("serviceAccountName", "default")],
+    "pullSecret": lambda pod: [secret["name"] for secret in pod["spec"].get("imagePullSecrets", ())],
+}
 
 
-class Metadata(msgspec.Struct):
+class Metadata(msgspec.Struct, gc=False):
     name: str
     labels: dict[str, str]
 
 
-class Spec(msgspec.Struct):
+class Spec(msgspec.Struct, gc=False):
     node: str = msgspec.field(name="nodeName")
 
 
-class Status(msgspec.Struct):
+class Status(msgspec.Struct, gc=False):
     phase: str
     address: str = msgspec.field(name="podIP")
 
 
-class Pod(msgspec.Struct):
+class Pod(msgspec.Struct, gc=False):
     metadata: Metadata
     spec: Spec
     status: Status
@@ -38,46 +46,39 @@ def values(pod):
     return metadata["name"], metadata["labels"][APP], pod["spec"]["nodeName"], status["phase"], status["podIP"]
 
 
-def struct_values(obj):
-    pod = obj.decode(Pod)
+def struct_values(pod):
     return pod.metadata.name, pod.metadata.labels[APP], pod.spec.node, pod.status.phase, pod.status.address
 
 
 def read_cache(informer):
-    informer.add_index("node", field_index("spec.nodeName"))
-    lister, known = informer.lister, {}
+    lister = informer.lister
 
-    def scan_again(number):
-        nonlocal known
-        known = {pod: known.get(pod) or values(pod) for pod in lister.list()}
-        return known
+    def other_ways():
+        informer.add_index("node", field_index("spec.nodeName"))
+        return {
+            INDEX: lambda number: [values(pod) for pod in lister.by_index("node", f"node-{number:03}")],
+            STRUCT: lambda number: [struct_values(pod.decode(Pod)) for pod in lister.list()],
+            SELECTOR: lambda number: lister.list(label_selector=f"{APP}=app-001"),
+        }
 
-    ways = {
-        INDEX: lambda number: [values(pod) for pod in lister.by_index("node", f"node-{number:03}")],
-        EVERY: lambda number: [values(pod) for pod in lister.list()],
-        STRUCT: lambda number: [struct_values(pod) for pod in lister.list()],
-        SELECTOR: lambda number: lister.list(label_selector=f"{APP}=app-001"),
-    }
-    report(ways, scan_again)
+    report(lambda number: [values(pod) for pod in lister.list()], other_ways)
 
 
 def read_dicts(informer):
     by_key = {pod.key: pod.to_dict() for pod in informer.lister.list()}
     informer.add_event_handler(on_update=lambda old, new: by_key.update({new.key: new.to_dict()}))
     pods = by_key.values()
-    ways = {
-        EVERY: lambda number: [values(pod) for pod in pods],
-        SELECTOR: lambda number: [pod for pod in pods if pod["metadata"]["labels"].get(APP) == "app-001"],
-    }
-    report(ways)
+    ways = {SELECTOR: lambda number: [pod for pod in pods if pod["metadata"]["labels"].get(APP) == "app-001"]}
+    report(lambda number: [values(pod) for pod in pods], lambda: ways)
 
 
 namespace, *arguments = sys.argv[1:]
-options = {name: value == "True" for name, value in (argument.split("=") for argument in arguments)}
+options = {name: literal_eval(value) for name, value in (argument.split("=") for argument in arguments)}
 read = read_dicts if options.pop("dicts", False) else read_cache
+indexers = dict([*INDEXERS.items()][: options.pop("indexes", 0)])
 client = Client.from_kubeconfig(compress=options.pop("compress", True))
 factory = SharedInformerFactory(client, namespace=namespace, reflector_config=ReflectorConfig(**options))
-informer = factory.informer("v1", "Pod")
+informer = factory.informer("v1", "Pod", indexers=indexers)
 input("ready\n")
 factory.start()
 factory.wait_for_sync()

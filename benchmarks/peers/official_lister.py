@@ -4,7 +4,7 @@ import sys
 import threading
 
 from kubernetes import client, config, informer
-from reading import EVERY, report
+from reading import report
 
 
 def values(pod):
@@ -23,4 +23,4 @@ synced.wait()
 if not pods.cache.list()[0].metadata.managed_fields:
     sys.exit("the informer has dropped managedFields: correct the description in questions.py")
 input(f"synced {len(pods.cache.list_keys())}\n")
-report({EVERY: lambda number: [values(pod) for pod in pods.cache.list()]})
+report(lambda number: [values(pod) for pod in pods.cache.list()])

@@ -6,25 +6,25 @@ import time
 from collections.abc import Callable, Mapping, Sized
 from itertools import count
 
-EVERY, STRUCT, INDEX, SELECTOR = "every pod, ms", "small struct, ms", "one node, ms", "label selector, ms"
-AGAIN = "every pod again, ms"
+EVERY, AGAIN = "every pod, first scan, ms", "every pod again, ms"
+STRUCT, INDEX, SELECTOR = "small struct, ms", "one node, ms", "label selector, ms"
 PASSES = 5
 
 Way = Callable[[int], Sized]
 """Gets the number of the pass, and returns its finds."""
 
 
-def report(ways: Mapping[str, Way], again: Way | None = None) -> None:
-    """Print the median milliseconds of each way. Then time one more scan for each line of input.
+def report(scan: Way, other_ways: Callable[[], Mapping[str, Way]] = dict) -> None:
+    """Time the first scan, then the other ways, and then further scans. Each step waits for a line of input.
 
-    :param again: the way for these further scans, between which some pods change; by default the way `EVERY`
+    :param scan: the way to read every pod
+    :param other_ways: is called after the first scan, so that its preparations cannot make that scan faster
     """
-    medians = {name: statistics.median(_time(way, number) for number in range(PASSES)) for name, way in ways.items()}
-    again = again or ways[EVERY]
-    again(0)
+    input(f"0 {_time(scan, 0)}\n")
+    medians = {name: statistics.median(_time(way, n) for n in range(PASSES)) for name, way in other_ways().items()}
     input(json.dumps(medians) + "\n")
-    for number in count():
-        input(f"{number} {_time(again, number)}\n")
+    for number in count(1):
+        input(f"{number} {_time(scan, number)}\n")
 
 
 def _time(way: Way, number: int) -> float:

@@ -12,6 +12,7 @@ import two_leaders
 from cluster import Cluster
 from peers.page import CRD
 from programs import Programs
+from questions import QUESTIONS
 from run import TABLES
 from setting import Setting
 
@@ -39,12 +40,20 @@ def test_our_rows_are_measured_and_wrong_results_are_refused(setting: Setting) -
     with pytest.raises(RuntimeError, match="3 objects are wrong or missing, such as ConfigMap a"):
         operators.check(cluster, namespace)
 
-    for name in ("operators", "lists", "reads", "sedna", "busy"):  # the others take longer, and reuse these parts
+    for name in ("operators", "lists", "sedna", "busy"):  # the others are tested below, or reuse these parts
         table = TABLES[name](setting)
         assert table.rounds, table.markdown()
         assert not table.failed, table.markdown()
     requests = latency.measure(setting, operators.OURS, cluster.kubeconfig)[operators.REQUESTS]  # without the proxy
     assert round(requests) == 11  # a busy server counts a request late, or fails one
+
+
+@pytest.mark.parametrize("name", ["reads", "growth", "webhooks", "job"])
+def test_a_table_has_the_figures_that_the_page_shows(setting: Setting, name: str) -> None:
+    table = TABLES[name](setting)
+    assert not table.failed, table.markdown()
+    shown = {line.column for question in QUESTIONS for line in question.lines if line.table == name}
+    assert shown <= {column for rounds in table.rounds.values() for column in rounds[0]}
 
 
 def test_only_the_official_elector_keeps_working_on_a_silent_connection(setting: Setting) -> None:

@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -68,13 +67,10 @@ func listPods(namespace string, transform toolscache.TransformFunc) {
 	<-informer.HasSyncedChecker().Done() // WaitForCacheSync would poll, every 100 ms
 	fmt.Println("synced", len(informer.GetStore().ListKeys()))
 	fmt.Scanln()
-	passes := make([]float64, 5)
-	for number := range passes {
-		passes[number] = readPods(informer.GetStore())
-	}
-	slices.Sort(passes)
-	fmt.Printf("{\"every pod, ms\": %f}\n", passes[len(passes)/2])
-	for number := 0; ; number++ {
+	fmt.Println(0, readPods(informer.GetStore()))
+	fmt.Scanln()
+	fmt.Println("{}") // no other way to read is measured in Go
+	for number := 1; ; number++ {
 		if _, err := fmt.Scanln(); err != nil {
 			return
 		}
