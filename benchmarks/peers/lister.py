@@ -1,6 +1,6 @@
 """An informer of pods in pysedna: `lister.py NAMESPACE [OPTION=VALUE]...`. See ../lists.py.
 
-The options are `watch_list=BOOL`, `compress=BOOL`, `indexes=COUNT` and `dicts=BOOL`.
+The options are `watch_list=BOOL`, `compress=BOOL`, `indexes=COUNT`, `projection=BOOL` and `dicts=BOOL`.
 """
 
 import sys
@@ -64,6 +64,10 @@ def read_cache(informer):
     report(lambda number: [values(pod) for pod in lister.list()], other_ways)
 
 
+def read_projection(projection):
+    report(lambda number: [struct_values(pod) for pod in projection.values()])
+
+
 def read_dicts(informer):
     by_key = {pod.key: pod.to_dict() for pod in informer.lister.list()}
     informer.add_event_handler(on_update=lambda old, new: by_key.update({new.key: new.to_dict()}))
@@ -74,13 +78,19 @@ def read_dicts(informer):
 
 namespace, *arguments = sys.argv[1:]
 options = {name: literal_eval(value) for name, value in (argument.split("=") for argument in arguments)}
-read = read_dicts if options.pop("dicts", False) else read_cache
+has_dicts, has_projection = options.pop("dicts", False), options.pop("projection", False)
 indexers = dict([*INDEXERS.items()][: options.pop("indexes", 0)])
 client = Client.from_kubeconfig(compress=options.pop("compress", True))
 factory = SharedInformerFactory(client, namespace=namespace, reflector_config=ReflectorConfig(**options))
 informer = factory.informer("v1", "Pod", indexers=indexers)
+projection = informer.add_projection(lambda pod: pod.decode(Pod)) if has_projection else None
 input("ready\n")
 factory.start()
 factory.wait_for_sync()
 input(f"synced {len(informer.lister)}\n")
-read(informer)
+if has_projection:
+    read_projection(projection)
+elif has_dicts:
+    read_dicts(informer)
+else:
+    read_cache(informer)
