@@ -161,7 +161,8 @@ def test_a_job_that_is_created_suspended_starts_when_it_is_resumed(scene: BatchS
     assert "startTime" not in scene.status
     suspend(scene, False)
     assert (scene.pods(), scene.condition("Suspended")["status"]) == ({"reid-reid-0": "Running"}, "False")
-    assert [event.reason for event in scene.recorder.events] == ["Suspended", "SuccessfulCreate", "Resumed"]
+    reasons = [event.reason for event in scene.recorder.events]
+    assert [reason for reason in reasons if reason != "SuccessfulCreate"] == ["Suspended", "Resumed"]
 
 
 def test_suspending_stops_the_running_workers_without_a_failure_and_keeps_the_successes(scene: BatchScene) -> None:

@@ -233,8 +233,9 @@ def test_a_kind_converges_from_its_example(kind: str) -> None:
 
 @pytest.mark.parametrize("kind", kinds_with(RunsToCompletion))
 def test_a_job_that_has_not_finished_follows_its_edits(kind: str) -> None:
-    # A lower parallelism stops no pod, and a job that has missed its deadline has finished.
-    skip = ["edit:spec.parallelism", "edit:spec.activeDeadlineSeconds"]
+    # A lower parallelism stops no pod, and a job that has missed its deadline has finished. A suspended job
+    # keeps the inputs of its run.
+    skip = ["edit:spec.parallelism", "edit:spec.activeDeadlineSeconds", "edit:spec.suspend"]
     check_example(kind, workloads=False, skip=[*skip, FINALIZERS, *INPUTS, *VALIDITY] if ALL_FAULTS else skip)
 
 
