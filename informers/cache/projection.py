@@ -22,6 +22,9 @@ class Projection(Mapping[ObjectKey, T_co]):
     be gone. So use `items` instead of looking up each key, and `copy` instead of ``dict(projection)``.
 
     As with a `Lister`, a key may also be given as ``"namespace/name"``. The values are shared, so do not change them.
+
+    :param values: the dict that the store keeps up to date
+    :param guard: returns the lock of that dict
     """
 
     def __init__(self, values: dict[ObjectKey, T_co], guard: Guard) -> None:

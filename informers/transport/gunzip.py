@@ -47,7 +47,7 @@ class Gunzip:
         while len(output) < size and (self._input or self.incomplete):
             try:
                 output += self._member.decompress(self._input.popleft() if self._input else b"", size - len(output))
-            except zlib.error as error:
+            except zlib.error as error:  # type: ignore[misc]  # the stubs of zlib-ng declare an instance
                 raise ValueError(f"the gzip data is corrupt ({error})") from None
             self.incomplete = not self._member.eof
             if self.incomplete:

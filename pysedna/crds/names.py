@@ -27,7 +27,9 @@ def check_names(definition: Mapping[str, Any]) -> None:
             raise ValueError("expected a CustomResourceDefinition with spec.group, spec.names.kind and spec.versions")
     found += [("version", each.get("name") if isinstance(each, Mapping) else None) for each in versions]
     found += [(field, names[field]) for field in ("plural", "singular", "listKind") if names.get(field)]
-    found += [(field, name) for field in ("shortNames", "categories") for name in names.get(field) or ()]
+    for field in ("shortNames", "categories"):
+        listed = names.get(field) or []
+        found += [(field, name) for name in (listed if isinstance(listed, list) else [None])]
     match definition:
         case {"metadata": {"name": name}}:
             found.append(("metadata.name", name))
