@@ -160,6 +160,8 @@ def own_key(obj: Object) -> tuple[ObjectKey]:
 def every_object(obj: Object) -> Iterable[ObjectKey]:
     """Make the controller reconcile all its objects after each event of a watch: ``Watch(Namespace, every_object)``.
 
+    Objects that the reconciler's `manages` function excludes are not queued, unless they still need a cleanup.
+
     :param obj: the object that has changed
     :raises TypeError: the function is called directly. It is only a placeholder, which the manager replaces with a
         function that lists the controller's objects

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import lru_cache
 
-from informers import Client, Kind, Object, SharedInformer, SharedInformerFactory, kind_of
+from informers import Client, Kind, Object, ObjectKey, SharedInformer, SharedInformerFactory, kind_of
 from informers.objects import Namespaces
 from pysedna.controller.loop.caches import Cache
 from pysedna.controller.loop.predicates import owners
@@ -48,16 +48,17 @@ class WatchedKinds:
         """Return the cache for a watch."""
         return Cache(kind_of(watch.kind), watch, self.informer(watch))
 
-    def bind(self, watch: Watch, own: Watch) -> Watch:
+    def bind(self, watch: Watch, own: Watch, all_keys: Callable[[], Iterable[ObjectKey]]) -> Watch:
         """Return `watch` with its placeholder map (`every_object` or `named_by`), if any, replaced by a real function.
 
         :param own: the watch of the kind that the controller reconciles
+        :param all_keys: returns the keys that `every_object` stands for
         """
         if watch.map is every_object:
-            return to_all_keys(watch, self.informer(own).lister.keys)
+            return to_all_keys(watch, all_keys)
         if not isinstance(watch.map, NamedBy):
             return watch
-        via = watch.map.via and self.bind(watch.map.via, own)
+        via = watch.map.via and self.bind(watch.map.via, own, all_keys)
         referrers = via or own
         model = referrers.kind if isinstance(referrers.kind, type) else Object
         return replace(watch, map=watch.map.bind(self.informer(referrers), model, referrers.map))
