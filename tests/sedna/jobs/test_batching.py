@@ -82,6 +82,7 @@ URGENT: dict[str, Callable[[world.Cluster], None]] = {
         world.SERVICE, "defects-aggregation", {"spec": {"selector": {"a": "b"}}}
     ),
     "model is edited": lambda cluster: cluster.patch(world.MODEL, "model", {"spec": {"url": "/models/other.pb"}}),
+    "dataset is edited": lambda cluster: cluster.patch(world.DATASET, "data-0", {"spec": {"url": "/data/other.csv"}}),
     "job is edited": lambda cluster: cluster.patch(world.FL, "defects", {"spec": {"pretrainedModel": {"name": "m"}}}),
     "job is annotated": lambda cluster: cluster.patch(world.FL, "defects", {"metadata": {"annotations": {"a": "b"}}}),
     "job has finished": lambda cluster: cluster.patch(
@@ -95,6 +96,22 @@ def test_urgent_changes_are_not_batched_while_workers_start(starting: FederatedS
     URGENT[change](starting.cluster)
     starting.manager.pull_all()
     assert starting.manager.run_due()
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "status"),
+    [
+        (world.DATASET, "data-0", {"numberOfSamples": 7}),
+        (world.MODEL, "model", {"metrics": [{"key": "accuracy", "value": "0.9"}]}),
+    ],
+    ids=["samples", "metrics"],
+)
+def test_a_report_about_an_input_does_not_reconcile_a_federated_job(
+    starting: FederatedScene, kind: world.Kind, name: str, status: dict[str, object]
+) -> None:
+    starting.cluster.patch(kind, name, {"status": status}, subresource="status")
+    starting.manager.pull_all()
+    assert not starting.manager.run_due()
 
 
 def test_the_binding_of_a_trainer_is_reconciled_without_batching(scene: FederatedScene) -> None:

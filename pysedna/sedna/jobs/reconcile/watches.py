@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from informers import GroupVersionKind, Object, ObjectKey
-from informers.kinds import DEPLOYMENT, POD, SECRET
+from informers.kinds import POD, SECRET
 from pysedna.controller import (
     Manager,
     Owns,
@@ -51,9 +51,10 @@ def watches_of(kind: JobKind[Any], options: JobOptions, owns: Sequence[Owns] = (
         return [name for _, name in named]
 
     named, others = named_by(names), [negate(owned_by(kind.resource))] if owns else []
-    # A Model's status changes with each site of a rollout, and no service reads that status.
+    # A Model's status changes with each site of a rollout and each report of a trainer, and a Dataset's status with
+    # each count of its samples. A job with one Dataset per node would check all its workers for each node's report.
     edits = [any_of(generation_changed, field_changed("metadata.annotations"))]
-    holders = [Watch(MODEL, named, edits if kind.lifecycle.workload_kind == DEPLOYMENT else []), Watch(DATASET, named)]
+    holders = [Watch(of, named, [] if kind.lifecycle.reads_input_status else edits) for of in (MODEL, DATASET)]
     return [
         *holders,
         Watch(SECRET, named, metadata_only=True),
