@@ -112,9 +112,13 @@ class EdgeObject:
 def edge_object(obj: Object) -> EdgeObject:
     """Return the `EdgeObject` for a job or service for which the local controller only relays the workers' reports.
 
-    :param obj: a job or service. Its templates, annotations and status are left out.
+    The list of a federated job's trainers is left out, because the local controller does not use it. If every node got
+    the list, the traffic would grow with the square of the number of nodes.
+
+    :param obj: a job or service. Its templates, annotations and status are left out too.
     """
-    return EdgeObject(Key.of(obj), content_of(obj, obj.to_dict()["spec"], {}), digest(obj.uid))
+    spec = {name: value for name, value in obj.to_dict()["spec"].items() if name != "trainingWorkers"}
+    return EdgeObject(Key.of(obj), content_of(obj, spec, {}), digest(obj.uid))
 
 
 def edge_model(obj: Object, credential: Mapping[str, str] | None = None, *, root: str = "") -> EdgeObject:

@@ -227,6 +227,14 @@ def test_annotations_of_users_are_not_sent() -> None:
     }
 
 
+def test_the_message_about_a_federated_job_does_not_grow_with_its_trainers() -> None:
+    def sent(trainers: int) -> bytes:
+        workers = [{"dataset": {"name": f"data-{index}"}} for index in range(trainers)]
+        return edge_object(stored("FederatedLearningJob", "j", spec={"trainingWorkers": workers})).content
+
+    assert sent(100) == sent(1)
+
+
 def test_the_cached_object_stays_as_it_is_when_it_is_sent() -> None:
     cached = stored("Dataset", "d", spec={"url": "s3://d", "format": "TXT", "nodeName": NODE})
     assert cached["spec"]["format"] == "TXT"
