@@ -93,5 +93,4 @@ class _Kind:
                     return
                 objects, self._waiting, self._bytes = self._waiting, [], 0
                 self._codec = Codec.create([obj.raw for obj in objects[:: len(objects) // _EXAMPLES]])
-            if self._codec is not None:
-                compress(objects, self._codec)
+            compress(objects, self._codec)

@@ -275,6 +275,12 @@ def test_kept_fields_have_a_budget_which_freed_objects_give_back():
         assert 40 < kept_in_each_pass(many_objects(source), lambda obj: obj["data"])[-1] < 50
 
 
+def test_one_kind_does_not_use_up_the_budget_of_another():
+    cache = FieldCache(10_000)
+    kinds = [many_objects(ObjectSource("v1", kind, cache)) for kind in ("ConfigMap", "Secret")]
+    assert all(kept_in_each_pass(objects, lambda obj: obj["data"])[-1] > 40 for objects in kinds)
+
+
 def test_an_object_larger_than_the_whole_cache_is_still_readable():
     source = ObjectSource(cache=FieldCache(100))
     obj = Object.from_dict(POD, source=source)
