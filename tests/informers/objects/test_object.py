@@ -275,10 +275,12 @@ def test_kept_fields_have_a_budget_which_freed_objects_give_back():
         assert 40 < kept_in_each_pass(many_objects(source), lambda obj: obj["data"])[-1] < 50
 
 
-def test_one_kind_does_not_use_up_the_budget_of_another():
+def test_no_kind_gets_more_than_half_of_a_clients_budget():
     cache = FieldCache(10_000)
-    kinds = [many_objects(ObjectSource("v1", kind, cache)) for kind in ("ConfigMap", "Secret")]
-    assert all(kept_in_each_pass(objects, lambda obj: obj["data"])[-1] > 40 for objects in kinds)
+    kinds = [many_objects(ObjectSource("v1", kind, cache)) for kind in ("ConfigMap", "Secret", "Pod")]
+    first, second, third = (kept_in_each_pass(objects, lambda obj: obj["data"])[-1] for objects in kinds)
+    assert (first, third) == (second, 0)
+    assert first > 40
 
 
 def test_an_object_larger_than_the_whole_cache_is_still_readable():
