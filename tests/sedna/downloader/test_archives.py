@@ -86,6 +86,7 @@ def test_a_zip_is_unpacked_as_with_unzip(tmp_path: Path, content: bytes, expecte
     assert unpacked(tmp_path, "m.zip", content) == expected
     if unzip := shutil.which("unzip"):
         subprocess.run([unzip, "-q", "m.zip", "-d", "theirs"], cwd=tmp_path, check=False)  # it warns of backslashes
+        subprocess.run(["chmod", "-R", "u+rwX", "theirs"], cwd=tmp_path, check=True)  # the folders have no valid mode
         assert tree(tmp_path / "ours") == tree(tmp_path / "theirs")
 
 
