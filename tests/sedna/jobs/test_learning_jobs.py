@@ -536,7 +536,7 @@ def test_a_node_has_time_to_answer_after_the_job_is_sent_again(learning_scene: N
     assert scene.state() == "Eval/Ready"
 
 
-def test_the_samples_of_sedna_are_accepted(tmp_path: Path) -> None:
+def test_the_samples_of_sedna_have_no_mistake_except_for_a_field_without_effect(tmp_path: Path) -> None:
     folder = os.environ.get(SAMPLES)
     if not folder:
         pytest.skip(f"{SAMPLES} does not name a folder with Sedna's samples")
@@ -546,7 +546,8 @@ def test_the_samples_of_sedna_are_accepted(tmp_path: Path) -> None:
     for name, text in learning.items():
         (tmp_path / name).write_text(re.sub(r"\$\w+", "x", text.replace("$OUTPUT", "/output")))
     result = CliRunner().invoke(validate, [str(tmp_path / name) for name in learning])
-    assert result.exit_code == 0, result.output
+    (mistake,) = result.stdout.splitlines()  # one sample sets a period that Sedna's local controller discards
+    assert "checkPeriodSeconds: not implemented" in mistake
 
 
 def test_two_trainings_that_a_disconnected_node_requests_run_as_one(learning_scene: NewScene) -> None:
