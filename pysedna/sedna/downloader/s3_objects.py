@@ -10,10 +10,9 @@ missing. The functions here do no I/O of their own.
 
 from __future__ import annotations
 
-import os
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
-from itertools import accumulate
+from itertools import accumulate, takewhile
 from typing import NamedTuple
 
 from pysedna.sedna.downloader.outcome import DownloadError, Failure, UnreachableError
@@ -60,7 +59,7 @@ def find(keys: Collection[str], list_page: ListPage) -> Iterator[tuple[str, list
     request of its own.
     """
     waiting = set(keys)
-    common = os.path.commonprefix([*waiting])  # noqa: RUF071 - a prefix may end in the middle of a name
+    common = _common_prefix(waiting)
     known: dict[str, list[Item]] = {}
     reached: str | None = ""  # the end of the latest page, or None if that page has reached the end of the bucket
     for key in sorted(waiting):
@@ -75,6 +74,12 @@ def find(keys: Collection[str], list_page: ListPage) -> Iterator[tuple[str, list
                 reached = ""  # the page has missed an object, so the next entries may be elsewhere in the list too
         waiting.remove(key)
         yield key, select(key, items)
+
+
+def _common_prefix(keys: Collection[str]) -> str:
+    """Return the text with which all keys begin. The text may end in the middle of a name."""
+    letters = zip(min(keys, default=""), max(keys, default=""), strict=False)
+    return "".join(first for first, _ in takewhile(lambda pair: pair[0] == pair[1], letters))
 
 
 def check_count(count: int) -> None:
