@@ -227,6 +227,7 @@ def test_the_plural_follows_english_rules(kind: str, plural: str) -> None:
     assert definition["metadata"]["name"] == f"{plural}.example.com"
 
 
+@pytest.mark.needs_cel
 def test_an_api_server_accepts_it_and_applies_defaults_and_limits(cluster: Cluster, namespace: str) -> None:
     group = f"{namespace}.example.com"
     columns = {"Count": ".spec.count", "Ready": '.status.conditions[?(@.type=="Ready")].status'}

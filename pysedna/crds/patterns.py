@@ -4,8 +4,9 @@ A field's pattern is checked twice: by the API server, and by the Python decoder
 different regex dialects. For example, the class of digits has only ASCII digits in RE2, but all Unicode digits in the
 decoder. Every value that the API server accepts must also pass the decoder, or a stored object could not be decoded.
 
-google-re2 is imported on first use. It is an optional dependency in the extra `testing`, because it has no wheels
-for musl and free-threaded Python. Without google-re2, `crd` performs fewer checks but generates the same CRD.
+google-re2 is imported on first use. It is an optional dependency in the extra `testing`, because it cannot be installed
+on a Python for which its makers have published no wheel. Without google-re2, `crd` performs fewer checks but generates
+the same CRD, and the embedded API server skips patterns.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import re
 from collections.abc import Callable
 from contextlib import suppress
 from functools import lru_cache
+from importlib.util import find_spec
 from typing import Any
 
 SEPARATORS = r"\p{Z}"
@@ -35,13 +37,16 @@ _PROBES = "".join(map(chr, range(128))) + "\xa0\u0663\xe9\u0130\u0131"
 _MEMORY = 1 << 27  # RE2's memory limit in bytes; its default is too small for valid patterns such as \pL{1,1000}
 
 
-def syntax_error(pattern: str) -> str:
-    """Return the reason why the API server would reject a pattern, or "" if the pattern is valid.
+def has_re2() -> bool:
+    """Return whether google-re2 is installed."""
+    return find_spec("re2") is not None
 
-    Raises ModuleNotFoundError if google-re2 is not installed.
-    """
+
+def syntax_error(pattern: str) -> str:
+    """Return the reason why the API server would reject a pattern, or "" if it is valid or google-re2 is missing."""
     try:
-        _compile(pattern)
+        if has_re2():
+            _compile(pattern)
     except ValueError as error:
         return str(error)
     return ""
@@ -99,6 +104,6 @@ def for_server(pattern: str, path: str, search: Callable[[str, str], object] = r
 
 
 def _only_server_matches(pattern: str, text: str, search: Callable[[str, str], object]) -> bool:
-    with suppress(ModuleNotFoundError, ValueError):  # `syntax_error` reports an invalid pattern later
-        return matches(pattern, text) and not search(pattern, text)
+    with suppress(ValueError):  # `syntax_error` reports an invalid pattern later
+        return has_re2() and matches(pattern, text) and not search(pattern, text)
     return False

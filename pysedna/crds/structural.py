@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import math
 import re
-from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
@@ -148,9 +147,8 @@ def _convert_constraints(schema: Json, path: str) -> None:
         schema |= {"minItems": 1, "maxItems": 0}
     if "multipleOf" in schema and schema.get("type") == "number":
         raise TypeError(f"{path}: the API server rounds when it checks multiple_of on a float; use an integer")
-    with suppress(ModuleNotFoundError):  # without google-re2, an invalid pattern is only reported by the API server
-        if "pattern" in schema and (error := patterns.syntax_error(schema["pattern"])):
-            raise TypeError(f"{path}: the pattern is not valid in the API server's syntax (RE2): {error}")
+    if "pattern" in schema and (error := patterns.syntax_error(schema["pattern"])):
+        raise TypeError(f"{path}: the pattern is not valid in the API server's syntax (RE2): {error}")
 
 
 def _convert_array(schema: Json, path: str) -> None:
@@ -211,8 +209,8 @@ def _is_valid(value: Any, schema: Json) -> bool:
     if size := _SIZES.get(type(value)):
         checks.append(schema.get(f"min{size}", 0) <= len(value) <= schema.get(f"max{size}", math.inf))
     if actual == "string":
-        with suppress(ModuleNotFoundError):
-            checks.append("pattern" not in schema or patterns.matches(schema["pattern"], value))
+        if "pattern" in schema and patterns.has_re2():
+            checks.append(patterns.matches(schema["pattern"], value))
         checks.append(schema.get("format") not in ("date", "date-time") or _is_date(value))
     elif actual == "array" and schema.get("x-kubernetes-list-type") == "set":
         checks.append(all(value.count(item) == 1 for item in value))

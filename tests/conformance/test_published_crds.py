@@ -61,6 +61,7 @@ def invalid_field(client: Client, example: Json) -> str:
 
 
 @pytest.mark.slow
+@pytest.mark.needs_cel
 def test_published_examples_get_the_verdict_of_a_real_server(client: Client) -> None:
     refused = [
         (example["kind"], example["metadata"].get("name"), field)

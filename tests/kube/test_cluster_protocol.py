@@ -59,6 +59,7 @@ def test_an_installed_kind_can_be_used_at_once_and_installed_again(
     assert parts.get(made.key)["spec"]["size"] == 1
 
 
+@pytest.mark.needs_cel
 def test_rules_refuse_with_the_same_messages(
     cluster: Cluster, definition: dict[str, Any], namespace: str, server_version: tuple[int, int]
 ) -> None:

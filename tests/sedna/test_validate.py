@@ -74,8 +74,20 @@ def found(text: str) -> list[tuple[int, str]]:
     ("old", "new", "line", "says"),
     [
         ("end: 24:00", "end: 24:30", 15, 'spec.trainSpec.trigger.timer.end: Invalid value: "24:30": should match'),
-        ("end: 24:00", "end: 02:00", 15, "spec.trainSpec.trigger.timer: Invalid value: start and end must differ"),
-        ("outputDir: /", "outputDir: s3://", 4, "spec: Invalid value: credentialName is required if outputDir"),
+        pytest.param(
+            "end: 24:00",
+            "end: 02:00",
+            15,
+            "spec.trainSpec.trigger.timer: Invalid value: start and end must differ",
+            marks=pytest.mark.needs_cel,
+        ),
+        pytest.param(
+            "outputDir: /",
+            "outputDir: s3://",
+            4,
+            "spec: Invalid value: credentialName is required if outputDir",
+            marks=pytest.mark.needs_cel,
+        ),
         ("num_of_samples", "accuracy", 16, 'Unsupported value: "accuracy": supported values: "num_of_samples"'),
         ('operator: ">", threshold: 500', "operator: more, threshold: 5", 16, "operator: Unsupported value"),
         ("trainProb: 0.8", "trainProb: 8", 6, "spec.dataset.trainProb: Invalid value: 8: should be less than"),

@@ -1,11 +1,16 @@
-"""A plugin that summarizes skipped tests by what is missing. `pytest -rs` lists each with its reason."""
+"""A plugin that skips the tests of missing engines, and summarizes all skipped tests by what is missing.
+
+`pytest -rs` lists each with its reason.
+"""
 
 import re
 from collections import Counter
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
 
+ENGINES = {"needs_cel": "cel_expr_python", "needs_re2": "re2"}
 # The first pattern that is found in a reason decides. Other reasons are shown as they are.
 MISSING = {
     r"kubectl": "kubectl (`make kube` installs it)",
@@ -21,6 +26,14 @@ MISSING = {
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--save-skipped", type=Path, metavar="FILE", help="List the skipped tests for `pytest @FILE`.")
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    for marker, module in ENGINES.items():
+        if find_spec(module) is None:
+            for item in items:
+                if item.get_closest_marker(marker):
+                    item.add_marker(pytest.mark.skip(f"need {module}, which setup.cfg leaves out on this Python"))
 
 
 def what_is_missing(reason: str) -> str:

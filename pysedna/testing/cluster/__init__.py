@@ -10,9 +10,6 @@ from pysedna.testing.cluster.errors import (
 )
 
 with needs_extra("localcluster", "the local cluster"):
-    # The API server imports the CEL engine on first use. If the engine were missing then, a client would get a 500.
-    import cel_expr_python  # noqa: F401
-
     from pysedna.testing.cluster.cluster import LocalCluster
     from pysedna.testing.cluster.processes.options import ProcessOptions
 

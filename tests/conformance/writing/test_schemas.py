@@ -434,6 +434,7 @@ def _ruled(schema: Json, *rules: Json) -> Json:
     return {**schema, "x-kubernetes-validations": rules}
 
 
+@pytest.mark.needs_cel
 def test_a_transition_rule_in_a_keyed_list_compares_items_with_the_same_key(
     api: RawClient, define: Define, widget: Make
 ) -> None:
@@ -444,6 +445,7 @@ def test_a_transition_rule_in_a_keyed_list_compares_items_with_the_same_key(
     assert _causes(api.merge(f"{widgets}/w", {"spec": {"parts": changed}})) == [("spec.parts[2].size", "Invalid")]
 
 
+@pytest.mark.needs_cel
 def test_a_rule_may_name_its_field_and_reason(api: RawClient, define: Define, widget: Make) -> None:
     reasons = {"a": "Duplicate", "b": "Forbidden", "c": "Invalid", "d": "Required"}
     rules = [{"rule": "false", "fieldPath": f".{name}", "reason": f"FieldValue{why}"} for name, why in reasons.items()]
@@ -451,6 +453,7 @@ def test_a_rule_may_name_its_field_and_reason(api: RawClient, define: Define, wi
     assert _causes(api.create(widgets, widget())) == [(f"spec.{name}", why) for name, why in reasons.items()]
 
 
+@pytest.mark.needs_cel
 def test_rules_with_the_libraries_of_kubernetes_let_valid_objects_pass(
     api: RawClient, define: Define, widget: Make, server_version: tuple[int, int]
 ) -> None:

@@ -139,6 +139,7 @@ def test_rules_and_selectors_decide_which_webhooks_are_asked(api: RawClient, cor
     assert asked == {path: expected for path, (_, expected) in cases.items()}
 
 
+@pytest.mark.needs_cel
 def test_match_conditions_decide_which_webhooks_are_asked(api: RawClient, core: str, webhooks: Webhooks) -> None:
     cases = {
         "new": ("oldObject == null && object.data.size == '1'", ["CREATE"]),
@@ -175,6 +176,7 @@ def test_match_conditions_decide_which_webhooks_are_asked(api: RawClient, core: 
 @pytest.mark.parametrize(
     ("policy", "others", "accepted"), [("Fail", [], False), ("Ignore", [], True), ("Fail", ["false"], True)]
 )
+@pytest.mark.needs_cel
 def test_a_match_condition_that_fails_counts_unless_another_is_false(
     api: RawClient, core: str, webhooks: Webhooks, policy: str, others: list[str], accepted: bool
 ) -> None:
@@ -445,6 +447,7 @@ def test_a_webhook_can_deny_single_objects_of_a_delete_collection(
         ("matchConditions", 2 * [{"name": "a", "expression": "true"}], "matchConditions[1].name", "Duplicate value"),
     ],
 )
+@pytest.mark.needs_cel
 def test_mistakes_in_a_configuration_are_named(
     api: RawClient, webhooks: Webhooks, member: str, value: object, field: str, message: str
 ) -> None:

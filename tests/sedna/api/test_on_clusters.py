@@ -57,6 +57,7 @@ def sample(kind: str, namespace: str) -> Json:
     return {**copy.deepcopy(samples()[kind]), "metadata": {"name": "sample", "namespace": namespace}}
 
 
+@pytest.mark.needs_cel
 def test_a_mistake_in_two_fields_is_rejected_with_its_reason(
     cluster: Cluster, namespace: str, server_version: tuple[int, int]
 ) -> None:

@@ -1,6 +1,7 @@
 """Compiles and evaluates CEL expressions, for the rules of custom resources and the match conditions of webhooks.
 
-The CEL engine is large, and the extra `testing` does not include it. So the engine is imported on first use.
+The CEL engine, cel-expr-python, is large, so it is imported on first use. It is also optional: only its makers can
+build it, and a new Python has to wait for their wheels.
 """
 
 from __future__ import annotations
@@ -8,14 +9,15 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 from functools import cached_property, lru_cache
+from importlib.util import find_spec
 from typing import Any
 
-from informers.support import needs_extra
 from pysedna.testing.apiserver.store.failures import UNSUPPORTED
 
 BOOL, STRING = "BOOL", "STRING"
 UNKNOWN = "DYN"
 """The type of an expression whose type is not known at compile time, such as a field access."""
+NO_ENGINE = "cel-expr-python is not installed (the extra localcluster has it up to Python 3.14)"
 # Matches the errors about CEL functions that we lack, because they belong to Kubernetes' libraries or to an extension.
 _MISSING_LIBRARY = re.compile(
     "undeclared reference to '(isURL|url|isQuantity|quantity|isIP|ip|isCIDR|cidr|isSemver|semver|format|sets"
@@ -25,10 +27,9 @@ _MISSING_LIBRARY = re.compile(
 )
 
 
-def require_engine() -> None:
-    """Raise MissingExtraError if the CEL engine is not installed."""
-    with needs_extra("localcluster", "a CEL rule or match condition"):
-        import cel_expr_python  # noqa: F401
+def has_engine() -> bool:
+    """Return whether the CEL engine is installed. Without the engine, no expression can be evaluated."""
+    return find_spec("cel_expr_python") is not None
 
 
 def unsupported_function(error: Exception) -> str:
@@ -51,7 +52,6 @@ class Expressions:
 
     @cached_property
     def _compiled(self) -> Callable[[str], Any]:
-        require_engine()
         from cel_expr_python import cel
         from cel_expr_python.ext import ext_lists, ext_optional, ext_strings
 
@@ -64,9 +64,11 @@ class Expressions:
     def compile_error(self, expression: str, *types: str, skippable: bool = False) -> str:
         """Return an error message if an expression does not compile or its result type is not in `types`, else "".
 
-        A real API server has some CEL functions that we lack. An expression that calls such a function is reported as
-        an error, unless `skippable` is set.
+        An expression that only a real API server can evaluate is reported as an error, unless `skippable` is set. That
+        applies if the expression calls a function that we lack, or if the engine is missing.
         """
+        if not has_engine():
+            return "" if skippable else f"{NO_ENGINE}, so the expression is {UNSUPPORTED}"
         try:
             found = self._compiled(expression).return_type().name()
         except RuntimeError as error:

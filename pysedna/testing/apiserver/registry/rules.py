@@ -5,7 +5,7 @@ Rules are compiled when their CustomResourceDefinition is written, and evaluated
 
 Rules are compiled without knowing the types of the fields. A misspelled field name in a rule therefore causes an error
 only when an object is written. A real API server detects this mistake earlier and rejects the CustomResourceDefinition.
-A rule that only a real API server can evaluate is skipped.
+A rule that only a real API server can evaluate is skipped. Without the CEL engine, all rules are skipped.
 """
 
 import re
@@ -14,7 +14,15 @@ from contextlib import suppress
 from typing import Any, TypeAlias
 
 from informers import Json
-from pysedna.testing.apiserver.registry.expressions import BOOL, STRING, UNKNOWN, Expressions, unsupported_function
+from pysedna.testing.apiserver.registry.expressions import (
+    BOOL,
+    NO_ENGINE,
+    STRING,
+    UNKNOWN,
+    Expressions,
+    has_engine,
+    unsupported_function,
+)
 from pysedna.testing.apiserver.registry.keyed_lists import LIST_TYPE, identity
 from pysedna.testing.apiserver.store import FieldError
 
@@ -93,6 +101,8 @@ class Rules:
 
     def _violation(self, rule: Mapping[str, str], variables: Mapping[str, Any]) -> str:
         """Return the error message for a violated rule, or "" if the rule is satisfied or skipped."""
+        if not has_engine():
+            return self._skip(rule, NO_ENGINE)
         if rule.get("optionalOldSelf"):
             return self._skip(rule, "optionalOldSelf is not supported")
         try:

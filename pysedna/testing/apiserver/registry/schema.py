@@ -2,8 +2,8 @@
 
 Objects are validated with the library jsonschema. That library does not know the Kubernetes extensions (nullable,
 int-or-string), so they are rewritten as plain JSON Schema. The library's errors are reworded to match the API server's
-messages. Patterns use RE2 syntax. Pruning and defaulting are implemented in this module, and CEL rules in the module
-`rules`.
+messages. Patterns use RE2 syntax, and are skipped without google-re2. Pruning and defaulting are implemented in this
+module, and CEL rules in the module `rules`.
 """
 
 import copy
@@ -18,7 +18,7 @@ from jsonschema.exceptions import ValidationError
 from jsonschema.protocols import Validator
 
 from informers import Json
-from pysedna.crds.patterns import matches
+from pysedna.crds.patterns import has_re2, matches
 from pysedna.testing.apiserver.registry.keyed_lists import duplicates
 from pysedna.testing.apiserver.registry.rules import UNCHECKED, Rules
 from pysedna.testing.apiserver.store import FieldError
@@ -66,18 +66,21 @@ def _check_pattern(validator: Validator, pattern: str, value: object, schema: Js
         yield ValidationError(f"does not match {pattern}")
 
 
-_Validator: type[Validator] = validators.extend(Draft4Validator, {"pattern": _check_pattern})  # type: ignore[no-untyped-call]
-
-
 class StructuralSchema:
     """An openAPIV3Schema, which is compiled when it first validates an object."""
 
     def __init__(self, schema: Json) -> None:
         self._schema = schema
+        self._skipped_patterns: dict[str, str] = {}
 
     @cached_property
     def _validator(self) -> Validator:
-        return _Validator(_rewrite(self._schema), format_checker=format_checker)
+        keywords = {"pattern": _check_pattern if has_re2() else self._skip_pattern}
+        extended: type[Validator] = validators.extend(Draft4Validator, keywords)  # type: ignore[no-untyped-call]
+        return extended(_rewrite(self._schema), format_checker=format_checker)
+
+    def _skip_pattern(self, validator: Validator, pattern: str, value: object, schema: Json) -> None:
+        self._skipped_patterns[pattern] = "google-re2 is not installed"
 
     @cached_property
     def _rules(self) -> Rules:
@@ -85,8 +88,8 @@ class StructuralSchema:
 
     @property
     def skipped_rules(self) -> Mapping[str, str]:
-        """The CEL rules that `problems` has skipped so far because they need a real API server, with the reasons."""
-        return self._rules.skipped
+        """The CEL rules and patterns that `problems` has skipped so far, with the reasons."""
+        return self._rules.skipped | self._skipped_patterns
 
     def prune(self, obj: Json) -> tuple[Json, list[str]]:
         """Return a copy of the object without the fields that the schema does not specify, and the dropped paths."""

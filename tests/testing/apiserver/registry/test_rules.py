@@ -14,6 +14,8 @@ from pysedna.testing import FakeClient
 from pysedna.testing.apiserver.registry.rules import RULES, UNCHECKED, definition_problems
 from pysedna.testing.apiserver.registry.schema import StructuralSchema
 
+pytestmark = pytest.mark.needs_cel
+
 LIMITS = {
     "type": "object",
     "properties": {

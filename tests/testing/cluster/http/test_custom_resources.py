@@ -171,9 +171,10 @@ def change_version(definition: Json, **members: Any) -> Json:
         (lambda crd: crd["spec"].update(conversion={"strategy": "Webhook"}), "spec.conversion.strategy"),
         (lambda crd: change_version(crd, storage=False), "spec.versions"),
         (lambda crd: change_version(crd, schema={}), "spec.versions[0].schema.openAPIV3Schema"),
-        (
+        pytest.param(
             lambda crd: change_version(crd, schema={"openAPIV3Schema": {"type": "object", RULES: [{"rule": "1 +"}]}}),
             f"spec.versions[0].schema.openAPIV3Schema.{RULES}[0].rule",
+            marks=pytest.mark.needs_cel,
         ),
         (
             lambda crd: change_version(crd, schema={"openAPIV3Schema": {"type": "object", "multipleOf": 0}}),

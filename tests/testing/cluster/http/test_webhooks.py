@@ -174,6 +174,7 @@ def test_a_patch_that_cannot_be_applied_is_an_internal_error(operations: list[Js
         apply_patch({"metadata": {}}, operations, dict)
 
 
+@pytest.mark.needs_cel
 def test_the_printed_configuration_of_pysedna_webhook_can_be_tried(api: Api, tmp_path: Path) -> None:
     files = self_signed(tmp_path, "pysedna-webhook.kube-system.svc")
     options = [f"--certificate={files[0]}", f"--key={files[1]}", "--print-config", "--failure-policy=Fail"]
