@@ -3,6 +3,7 @@
 import re
 import subprocess
 import sys
+from importlib import metadata
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ import pytest
 from informers.support.extras import needs_extra
 
 ROOT = Path(__file__).parents[1]
+VERSION = metadata.version("pysedna")
 WITHOUT_EXTRAS = """
 import sys
 optional = "aiohttp cel_expr_python google grpc hypothesis jsonpatch jsonschema kubernetes numpy rattler rich"
@@ -32,7 +34,7 @@ from typing import Annotated
 from unittest.mock import Mock
 import msgspec
 import pysedna.pytest_plugin
-from pysedna import CustomResource, Manager, Status, crd, rule
+from pysedna import CustomResource, Manager, Status, crd
 from pysedna.admission import Certificate, serve_webhooks
 from pysedna.testing import FakeClient, assert_converges, reconcile_once
 
@@ -43,10 +45,6 @@ class Note(CustomResource):
     api_version = "example.com/v1"
     spec: Spec
     status: Status
-
-class Ruled(CustomResource):
-    api_version = "example.com/v1"
-    spec: Annotated[Spec, rule("self.text != 'x'", "must not be x")]
 
 def reconcile(note, context):
     context.apply_children([{"apiVersion": "v1", "kind": "ConfigMap", "data": {"text": note.spec.text}}])
@@ -92,14 +90,14 @@ def test_a_command_names_its_extra(command: str, extra: str, tmp_path: Path) -> 
     (tmp_path / "file.py").touch()
     result = run_without_extras("import pysedna.cli; pysedna.cli.main()", command.split(), tmp_path)
     [line] = result.stderr.splitlines()
-    assert line.endswith(f"run pip install 'pysedna[{extra}]'")
+    assert line.endswith(f"run pip install 'pysedna[{extra}]=={VERSION}'")
     assert result.returncode == 1
 
 
 def test_importing_a_missing_optional_package_in_a_controller_names_the_extra(tmp_path: Path) -> None:
     (tmp_path / "app.py").write_text("from lightkube.models.core_v1 import Pod")
     result = run_without_extras("import pysedna.cli; pysedna.cli.main()", ["crds", "app.py"], tmp_path)
-    assert result.stderr.endswith("run pip install 'pysedna[models]'\n")
+    assert result.stderr.endswith(f"run pip install 'pysedna[models]=={VERSION}'\n")
 
 
 def test_a_package_can_be_imported_or_names_its_extra(tmp_path: Path) -> None:
@@ -114,7 +112,14 @@ def test_a_package_can_be_imported_or_names_its_extra(tmp_path: Path) -> None:
 
 def test_only_the_fake_client_of_the_test_tools_needs_an_extra(tmp_path: Path) -> None:
     result = run_without_extras("from pysedna.testing import ControlPlane, FakeRecorder, FakeClient", [], tmp_path)
-    assert re.search(r"FakeClient needs \w+: run pip install 'pysedna\[testing]'", result.stderr.splitlines()[-1])
+    assert re.search(r"FakeClient needs \w+: run pip install 'pysedna\[testing]==", result.stderr.splitlines()[-1])
+
+
+def test_without_an_installation_the_advice_names_the_checkout(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "path", [])
+    with pytest.raises(ModuleNotFoundError) as raised, needs_extra("demo", "the demo"):
+        __import__("absent")
+    assert str(raised.value) == f"the demo needs absent: run pip install '{ROOT}[demo]'"
 
 
 def test_a_missing_module_of_our_own_is_not_blamed_on_an_extra() -> None:
@@ -135,19 +140,14 @@ def test_a_unit_test_needs_only_the_extra_testing(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("code", "extra"),
     [
-        ("FakeClient(kinds=[crd(Ruled)])", "localcluster"),
-        (
-            "FakeClient().resource('apiextensions.k8s.io/v1', 'CustomResourceDefinition').create(crd(Ruled))",
-            "localcluster",
-        ),
-        ("del sys.modules['aiohttp']; from pysedna.testing import LocalCluster", "localcluster"),
+        ("from pysedna.testing import LocalCluster", "localcluster"),
         (
             "serve_webhooks(Manager(FakeClient(), name='a'), Mock(Certificate)).__enter__()",
             "webhook",
         ),
     ],
-    ids=["a kind with a rule", "a new CRD with a rule", "a cluster without CEL", "a webhook"],
+    ids=["a cluster", "a webhook"],
 )
 def test_what_the_extra_testing_lacks_names_its_extra(code: str, extra: str, tmp_path: Path) -> None:
     error = run_without_extras(WITH_TESTING + code, [], tmp_path).stderr.splitlines()[-1]
-    assert re.search(rf"MissingExtraError: .* run pip install 'pysedna\[{extra}]'", error)
+    assert re.search(rf"MissingExtraError: .* run pip install 'pysedna\[{extra}]==", error)

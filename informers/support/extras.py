@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 _OWN_PACKAGES = ("workqueue", "informers", "leaderelection", "qrm", "pysedna")
 # Maps optional packages that users import in their own code to the pip extras that install these packages.
@@ -39,5 +40,11 @@ def add_install_hint(error: Exception) -> None:
 
 
 def _advice(extra: str) -> str:
-    # pip keeps the installed pysedna, wherever that came from, and adds only the dependencies of the extra.
-    return f"run pip install 'pysedna[{extra}]'"
+    """Return a command that adds an extra to this pysedna, and that cannot install another package of that name."""
+    from importlib import metadata  # slow to import
+
+    try:
+        # pip keeps the installed version, wherever that came from. In another environment, the command fails.
+        return f"run pip install 'pysedna[{extra}]=={metadata.version('pysedna')}'"
+    except metadata.PackageNotFoundError:  # the packages are imported from a checkout
+        return f"run pip install '{Path(__file__).parents[2]}[{extra}]'"

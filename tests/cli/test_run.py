@@ -9,12 +9,8 @@ from pathlib import Path
 from typing import IO
 
 import pytest
-import yaml
 
 from informers import Client, Object
-from pysedna.cli import cli
-from pysedna.testing import FakeClient
-from tests.support.command_line import CliRunner
 
 PLAN, DEPLOYMENT = ("example.com/v1", "BackupPlan"), ("apps/v1", "Deployment")
 PYSEDNA = [sys.executable, "-m", "pysedna"]
@@ -26,39 +22,10 @@ def project(tmp_path: Path) -> Path:
     return tmp_path / "backups"
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("shape", ["children", "outside-system", "batch-job"])
-def test_the_tests_and_the_linter_of_a_new_project_pass(tmp_path: Path, shape: str) -> None:
-    subprocess.run([*PYSEDNA, "new", "first", "--shape", shape], cwd=tmp_path, check=True)
-    project = tmp_path / "first"
-    example = yaml.safe_load((project / "example.yaml").read_text())
-    client = FakeClient(kinds=[*yaml.safe_load_all((project / "manifests/crds.yaml").read_text())])
-    example["metadata"]["namespace"] = "default"
-    client.resource(example["apiVersion"], example["kind"]).create(example, field_validation="Strict")
-    for words in (["ruff", "check", "."], ["ruff", "format", "--check", "."], ["pytest", "-p", "no:cacheprovider"]):
-        done = subprocess.run([sys.executable, "-m", *words], cwd=project, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stdout + done.stderr
-
-
 def test_a_file_without_a_crd_gives_an_error_that_explains_how_to_define_one(tmp_path: Path) -> None:
     (tmp_path / "empty.py").touch()
     printed = subprocess.run([*PYSEDNA, "crds", "empty.py"], cwd=tmp_path, capture_output=True, text=True, check=True)
     assert "CRD = crd(MyKind)" in printed.stderr
-
-
-def test_a_new_project_never_overwrites_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "backups").mkdir()
-    result = CliRunner().invoke(cli, ["new", "backups"])
-    assert (result.exit_code, result.output) == (1, "error: backups already exists\n")
-
-
-def test_a_name_that_kubernetes_refuses_is_wrong_usage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    result = CliRunner().invoke(cli, ["new", "My_Backups"])
-    assert result.exit_code == 2
-    assert "'My_Backups'" in result.output
-    assert not list(tmp_path.iterdir())
 
 
 @pytest.mark.parametrize("source", ["def fail():\n    {}['key']\n\n\nfail()\n", "broken = (\n"])

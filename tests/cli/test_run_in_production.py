@@ -100,7 +100,7 @@ def test_the_base_install_elects_a_leader_and_logs_json(cluster, namespace, argu
         warning, failure = map(json.loads, lines_with(log, "traces are not exported", "reconcile failed"))
         [lease] = cluster.client.resource(LEASE).list(namespace=namespace).items
     assert lease["spec"]["holderIdentity"] == "first"
-    assert "pip install 'pysedna[tracing]'" in warning["message"]
+    assert "pip install 'pysedna[tracing]==" in warning["message"]
     assert (failure["level"], failure["controller"], failure["key"]) == ("ERROR", "fail", f"{namespace}/a")
     assert "trace_id" not in failure
 

@@ -2,9 +2,13 @@
 
 import importlib.metadata
 import importlib.util
+import json
 import keyword
+import re
+import shlex
 import sys
 from pathlib import Path
+from urllib.parse import unquote, urlsplit
 
 import click
 
@@ -69,16 +73,35 @@ def _copy_template(directory: Path, package: str, shape: str) -> None:
         f"src/{package}": ("controller.py", *_SHAPES[shape]),
         "tests": ("test_controller.py",),
     }
-    about, version = (of_shape / "about.md").read_text(), importlib.metadata.version("pysedna")
+    checkout = _checkout()
+    values = {
+        "PROJECT": directory.name,
+        "PACKAGE": package,
+        "0+VERSION": importlib.metadata.version("pysedna"),  # linters want a valid version in the template
+        "CHECKOUT": shlex.quote(checkout or "/path/to/pysedna"),
+    }
+    placeholder = re.compile("|".join(map(re.escape, values)))
+    about = (of_shape / "about.md").read_text()
     for source, files in ((TEMPLATE, _COMMON), (of_shape, own)):
         for place, names in files.items():
             (directory / place).mkdir(parents=True, exist_ok=True)
             for file in names:
                 # The template stores dotfiles without the dot, because copies and builds tend to lose hidden files.
-                text = (source / file.lstrip(".")).read_text().replace("ABOUT", about).replace("VERSION", version)
-                (directory / place / file).write_text(
-                    text.replace("PROJECT", directory.name).replace("PACKAGE", package)
-                )
+                text = (source / file.lstrip(".")).read_text().replace("ABOUT", about)
+                (directory / place / file).write_text(placeholder.sub(lambda found: values[found[0]], text))
+    if checkout is not None:
+        with (directory / "pyproject.toml").open("a") as settings:
+            path = json.dumps(checkout, ensure_ascii=False)  # TOML has the same escapes
+            settings.write(f"\n[tool.uv.sources]\npysedna = {{ path = {path} }}\n")
+
+
+def _checkout() -> str | None:
+    """Return the folder from which pysedna was installed, which installers record as PEP 610 describes."""
+    for distribution in importlib.metadata.distributions(name="pysedna"):  # a checkout's egg-info can come first
+        origin = json.loads(distribution.read_text("direct_url.json") or "{}")
+        if "dir_info" in origin:
+            return unquote(urlsplit(origin["url"]).path)
+    return None
 
 
 def _package_name(name: str) -> str:
