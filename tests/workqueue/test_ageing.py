@@ -15,7 +15,7 @@ def take(core: QueueState[str], now: float) -> str | None:
     return None if entry is None else entry.item
 
 
-def test_aged_items_get_one_in_eight_gets() -> None:
+def test_aged_items_get_every_second_get() -> None:
     core = state(max_priority_age=10)
     for index in range(100):
         core.add(f"old {index}", -100, 0)
@@ -25,8 +25,8 @@ def test_aged_items_get_one_in_eight_gets() -> None:
     aged = [position for position, item in enumerate(handed) if item is not None and item.startswith("old")]
     assert len(aged) == 80 // AGEING_INTERVAL
     assert all(later - earlier >= AGEING_INTERVAL for earlier, later in itertools.pairwise(aged))
-    assert [handed[position] for position in aged] == [f"old {index}" for index in range(10)]
-    assert core.statistics(21).aged == 10
+    assert [handed[position] for position in aged] == [f"old {index}" for index in range(40)]
+    assert core.statistics(21).aged == 40
 
 
 def test_nothing_starves_under_a_flood_of_higher_priority() -> None:
@@ -110,11 +110,11 @@ def fresh_runs_before(core: QueueState[str], aged_runs: list[int], now: float) -
 @pytest.mark.parametrize(
     ("aged_runs", "fresh_runs"),
     [
-        pytest.param([1, 1, 1, 1], [7, 7, 7, 7], id="quick runs get every eighth turn"),
-        pytest.param([50, 50, 50, 50], [7, 7, 50, 50], id="slow runs are paid for"),
-        pytest.param([1, 3600, 1, 1], [7, 7, 7, 7], id="the longest run is free"),
-        pytest.param([20, 3600, 1, 1], [7, 7, 20, 7], id="a run is paid for once it is no longer the longest"),
-        pytest.param([50, 1, 50, 1], [7, 7, 7, 50], id="a quick run in between changes nothing"),
+        pytest.param([1, 1, 1, 1], [1, 1, 1, 1], id="quick runs get every second turn"),
+        pytest.param([50, 50, 50, 50], [1, 1, 50, 50], id="slow runs are paid for"),
+        pytest.param([1, 3600, 1, 1], [1, 1, 1, 1], id="the longest run is free"),
+        pytest.param([20, 3600, 1, 1], [1, 1, 20, 1], id="a run is paid for once it is no longer the longest"),
+        pytest.param([50, 1, 50, 1], [1, 1, 1, 50], id="a quick run in between changes nothing"),
     ],
 )
 def test_aged_runs_get_at_most_half_of_the_time(aged_runs: list[int], fresh_runs: list[int]) -> None:

@@ -495,7 +495,7 @@ def test_the_time_of_a_cancelled_item_is_forgotten() -> None:
     assert (core.next_due(), core.promote(1), core.promote(2)) == (2, False, True)
 
 
-@pytest.mark.parametrize(("options", "age", "aged"), [({}, 30, 0), ({}, 30.5, 1), ({"max_priority_age": 0}, 0.5, 1)])
+@pytest.mark.parametrize(("options", "age", "aged"), [({}, 30, 0), ({}, 30.5, 4), ({"max_priority_age": 0}, 0.5, 4)])
 def test_an_item_ages_after_thirty_seconds_or_the_chosen_time(options: dict[str, Any], age: float, aged: int) -> None:
     core: QueueState[int] = QueueState(**options)
     for item in range(10):

@@ -216,7 +216,7 @@ def test_a_retry_keeps_its_priority(clock: FakeClock) -> None:
     assert queue.priority("a") == -100
 
 
-@pytest.mark.parametrize(("max_priority_age", "aged"), [(0, 1), (None, 0)])
+@pytest.mark.parametrize(("max_priority_age", "aged"), [(0, 4), (None, 0)])
 def test_max_priority_age_sets_when_items_age(max_priority_age: float | None, aged: int, clock: FakeClock) -> None:
     queue: WorkQueue[int] = WorkQueue(clock=clock, max_priority_age=max_priority_age)
     for item in range(10):
