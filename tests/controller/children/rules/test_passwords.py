@@ -1,4 +1,4 @@
-"""A generated Secret outlives its owner if the claims of a StatefulSet that uses the Secret do."""
+"""A generated Secret outlives its owner if one of the owner's claims in its namespace does."""
 
 import pytest
 
@@ -10,15 +10,11 @@ from tests.controller.children.rules.test_claims_of_stateful_sets import databas
 
 GENERATED = Owns(SECRET, update=False)
 PASSWORD = child(SECRET, stringData={"password": "first"})
-ALL_KEYS = {"envFrom": [{"secretRef": {"name": "a"}}]}
-ONE_KEY = {"env": [{"name": "PASSWORD", "valueFrom": {"secretKeyRef": {"name": "a", "key": "password"}}}]}
-DATABASE = database(container=ALL_KEYS)
-
-
-def with_pod(**fields):
-    manifest = database()
-    manifest["spec"]["template"]["spec"] |= fields
-    return manifest
+DATABASE = database()
+CACHE = database("Delete") | {"metadata": {"name": "cache"}}
+CLAIM = ("v1", "PersistentVolumeClaim")
+DISK = child(CLAIM, spec=DATABASE["spec"]["volumeClaimTemplates"][0]["spec"])
+KEPT_DISK = DISK | {"metadata": {"name": "a", "annotations": {KEEP: "true"}}}
 
 
 @pytest.fixture
@@ -26,25 +22,23 @@ def app():
     return App(FakeClient(kinds=[definition()]))
 
 
-@pytest.mark.parametrize("is_added_later", [False, True], ids=["together", "StatefulSet later"])
+@pytest.mark.parametrize("is_added_later", [False, True], ids=["together", "volume later"])
 @pytest.mark.parametrize(
     ("manifest", "secrets", "stays"),
     [
-        pytest.param(DATABASE, GENERATED, True, id="envFrom"),
-        pytest.param(database(container=ONE_KEY), GENERATED, True, id="variable"),
-        pytest.param(with_pod(volumes=[{"name": "v", "secret": {"secretName": "a"}}]), GENERATED, True, id="volume"),
-        pytest.param(with_pod(imagePullSecrets=[{"name": "a"}]), GENERATED, False, id="only for pulling"),
-        pytest.param(database(container={"name": "a"}), GENERATED, False, id="container with its name"),
-        pytest.param(database("Delete", container=ALL_KEYS), GENERATED, False, id="claims go"),
-        pytest.param(database(has_claims=False, container=ALL_KEYS), GENERATED, False, id="no claims"),
+        pytest.param(DATABASE, GENERATED, True, id="claims stay"),
+        pytest.param(KEPT_DISK, GENERATED, True, id="kept claim"),
+        pytest.param(DISK, GENERATED, False, id="claim goes"),
+        pytest.param(database("Delete"), GENERATED, False, id="claims go"),
+        pytest.param(database(has_claims=False), GENERATED, False, id="no claims"),
         pytest.param(DATABASE, SECRET, False, id="not generated"),
         pytest.param(DATABASE, Owns(SECRET, update=False, keep=False), False, id="keep=False"),
     ],
 )
 def test_a_generated_secret_stays_only_for_claims_that_stay(app, manifest, secrets, stays, is_added_later):
     if is_added_later:
-        app.reconcile(naming([PASSWORD]), secrets, STATEFUL_SET)
-    app.reconcile(naming([PASSWORD, manifest]), secrets, STATEFUL_SET)
+        app.reconcile(naming([PASSWORD]), secrets, STATEFUL_SET, CLAIM)
+    app.reconcile(naming([PASSWORD, manifest]), secrets, STATEFUL_SET, CLAIM)
     assert bool(app.get(SECRET).owner_references) != stays
 
 
@@ -66,8 +60,21 @@ def test_only_our_own_annotation_is_removed_when_the_claims_no_longer_stay(app, 
     if value:
         app.edit(SECRET, {"metadata": {"annotations": {KEEP: value}}})
     for _ in range(2):
-        app.reconcile(naming([PASSWORD, database("Delete", container=ALL_KEYS)]), GENERATED, STATEFUL_SET)
+        app.reconcile(naming([PASSWORD, database("Delete")]), GENERATED, STATEFUL_SET)
     assert bool(app.get(SECRET).owner_references) != stays
+
+
+@pytest.mark.parametrize("volume", [DATABASE, KEPT_DISK], ids=["StatefulSet", "claim"])
+def test_a_secret_stays_for_a_volume_that_is_no_longer_desired(app, volume):
+    for children in ([PASSWORD, CACHE, volume], [PASSWORD, CACHE], [PASSWORD, CACHE]):
+        app.reconcile(naming(children), GENERATED, STATEFUL_SET, CLAIM)
+    assert not app.get(SECRET).owner_references
+
+
+def test_a_new_option_lets_a_secret_go_that_had_to_stay(app):
+    for secrets in (GENERATED, *2 * [Owns(SECRET, update=False, keep=False)]):
+        app.reconcile(naming([PASSWORD, DATABASE]), secrets, STATEFUL_SET)
+    assert app.get(SECRET).owner_references
 
 
 def test_a_user_can_let_the_secret_go_with_its_owner(app):
@@ -88,8 +95,7 @@ def test_a_secret_in_a_namespace_that_is_a_child_stays_only_if_that_namespace_do
 
 def test_a_secret_for_claims_in_a_later_call_is_not_written_again(app):
     def reconcile(_, context):
-        cache = database(has_claims=False, container=ALL_KEYS) | {"metadata": {"name": "cache"}}
-        context.apply_children([PASSWORD, cache], prune=False)
+        context.apply_children([PASSWORD, CACHE], prune=False)
         context.apply_children([DATABASE])
 
     app.reconcile(reconcile, GENERATED, STATEFUL_SET)
