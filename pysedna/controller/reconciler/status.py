@@ -58,6 +58,7 @@ class Verdict(NamedTuple):
 
 ALL_READY, SUCCEEDED = map(Verdict, _SUCCESSES)
 NOT_APPLIED = Verdict(_NOT_APPLIED, "the operator is waiting, and has not applied all resources of this object")
+BETWEEN_STEPS = Verdict(_NOT_APPLIED, "the operator has not finished its steps for this object")
 OPTED_OUT = Verdict(_NOT_APPLIED, "the operator no longer manages this object")
 FINALIZING = Verdict(_FINALIZING, "the operator is cleaning up after this object")
 ON_HOLD = Verdict(_PAUSED, f"nothing is checked or changed until the annotation {PAUSED} is removed")
