@@ -9,10 +9,10 @@ from informers.kinds import NAMESPACE
 from pysedna.controller import Context, Manager, rbac_manifests
 from pysedna.controller.children.model.tracking import LEFT_BEHIND
 from pysedna.testing import ControlPlane
-from tests.controller.children.apps import App, Json, child, condition, definition, new_kind
+from tests.controller.children.apps import App, Json, child, condition, definition, new_kind, workload
 from tests.controller.children.markers import MARKER
 from tests.support.managers import RunningManager
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 
 pytestmark = pytest.mark.kube
 
@@ -70,3 +70,17 @@ def test_a_deletion_ends_alike_whether_the_operator_is_up_or_down(control_plane:
     left = {each.name: LEFT_BEHIND in each.labels for each in stored(CLASS)}
     assert left == {up["Orphan"].namespace: False, down["Orphan"].namespace: False}
     eventually(lambda: not stored(MARKER), "no marker is left")
+
+
+@pytest.mark.parametrize("kind", ["StatefulSet", "DaemonSet"])
+def test_a_workload_whose_selector_matches_a_marker_does_not_adopt_it(kind: str) -> None:
+    with ControlPlane(controllers=[f"{kind.lower()}-controller"]) as plane:
+        plane.install_crds([definition()])
+        app, workloads = App(plane.client), plane.client.resource("apps/v1", kind)
+        app.reconcile(reconcile, CLASS)
+        [marker] = plane.client.resource(MARKER).list()
+        manifest = workload(("apps/v1", kind), revisionHistoryLimit=0)
+        manifest["spec"]["selector"] = {"matchExpressions": [{"key": "canary", "operator": "DoesNotExist"}]}
+        workloads.create(manifest | {"metadata": {"name": "a", "namespace": "default"}})
+        workloads.wait_until("default/a", lambda found: found["status"].get("observedGeneration"), TIMEOUT)
+        assert plane.client.resource(MARKER).get(marker.key).resource_version == marker.resource_version

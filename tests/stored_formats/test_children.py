@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from informers import ServiceUnavailableError
 from pysedna import Object, TemporaryError
 from pysedna.testing import FakeClient, reconcile_once
 from tests.controller.children.apps import condition
@@ -102,21 +103,55 @@ def test_a_stored_cleanup_waits_for_its_job_and_then_deletes_the_outside_child(n
 
 
 def test_a_stored_marker_and_its_confirmation_need_no_write():
-    sample = Sample("marker", "deletion-marker")
+    sample = Sample("marker", "labelled-marker")
     sample.reconcile()
     assert not sample.client.writes
 
 
-@pytest.mark.parametrize(("is_orphaned", "roles", "markers"), [(False, 0, 1), (True, 1, 0)])
-def test_a_stored_marker_shows_how_its_owner_was_deleted(is_orphaned, roles, markers, caplog):
-    """We delete only an orphaned marker, and leave any other to the garbage collector."""
+@pytest.mark.parametrize("failing", [None, "delete", "create"])
+def test_a_marker_without_labels_is_replaced_and_is_never_confirmed_while_it_is_missing(failing):
     sample = Sample("marker", "deletion-marker")
+    if failing:
+        sample.client.fail_next(failing, REVISION[1], ServiceUnavailableError("try again"), applied=failing == "delete")
+        with pytest.raises(ServiceUnavailableError):
+            sample.reconcile()
+        assert f"marker.pysedna.io/{NAME}" not in sample.only(APP).annotations
+    sample.reconcile()
+    assert sample.only(REVISION).labels
+    assert sample.only(REVISION).controller.uid == sample.only(APP).uid
+    sample.reconcile()
+    assert not sample.client.writes
+
+
+@pytest.mark.parametrize("version", ["deletion-marker", "labelled-marker"])
+@pytest.mark.parametrize(("is_orphaned", "roles", "markers"), [(False, 0, 1), (True, 1, 0)])
+def test_a_stored_marker_shows_how_its_owner_was_deleted(version, is_orphaned, roles, markers, caplog):
+    """We delete only an orphaned marker, and leave any other to the garbage collector."""
+    sample = Sample("marker", version)
     sample.delete(APP)
     if is_orphaned:
         sample.patch(REVISION, {"metadata": {"ownerReferences": None}})
     sample.reconcile()
     assert (sample.names(APP), len(sample.names(ROLE)), len(sample.names(REVISION))) == ([], roles, markers)
     assert "ChildrenKept" not in caplog.text
+
+
+# Secrets that stay for claims
+
+
+@pytest.mark.parametrize("version", ["d532132c", "kept-for"])
+@pytest.mark.parametrize(
+    ("databases", "stays"),
+    [([{}], True), ([None], True), ([{}, {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}}], False)],
+    ids=["unchanged", "the StatefulSet is pruned", "its claims no longer stay"],
+)
+def test_a_stored_secret_stays_as_long_as_the_claims_do(version, databases, stays):
+    sample = Sample("secret", version)
+    for database in databases:
+        sample.patch(APP, {"spec": {"database": database}})
+        sample.reconcile()
+    sample.reconcile()
+    assert bool(sample.only(SECRET).owner_references) != stays
 
 
 # The record of Secrets

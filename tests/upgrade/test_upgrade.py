@@ -14,6 +14,7 @@ import pytest
 
 from informers import Object
 from pysedna.testing import LocalCluster
+from tests.controller.children.markers import MARKER
 from tests.support.kubectl import Kubectl
 from tests.support.waiting import eventually
 from tests.upgrade.programs import Version, versions
@@ -137,6 +138,12 @@ def test_the_finalizers_of_others_stay(upgrade: Upgrade) -> None:
     assert OTHER_FINALIZER in upgrade.after.objects["Deployment clients/web"].finalizers
 
 
+def test_the_deletion_marker_has_a_label_and_a_controller(upgrade: Upgrade) -> None:
+    [marker] = [each for each in upgrade.scene.items(MARKER) if each.name.startswith("pysedna-deletion-marker-")]
+    assert marker.labels
+    assert marker.controller.uid == upgrade.after.objects["Database default/orders"].uid
+
+
 def test_the_rollout_ends_and_replaces_each_worker_once(upgrade: Upgrade) -> None:
     before, after = upgrade.before, upgrade.after
     assert before.updated_workers < after.updated_workers
@@ -146,7 +153,7 @@ def test_the_rollout_ends_and_replaces_each_worker_once(upgrade: Upgrade) -> Non
     assert revisions == {"2": len(SITES)}
 
 
-def test_every_object_can_be_deleted_with_its_children(upgrade: Upgrade) -> None:
+def test_every_object_can_be_deleted_with_its_children_except_the_password_of_a_volume(upgrade: Upgrade) -> None:
     scene = upgrade.scene
     for owner in scene.stored_owners():
         resource = scene.client.resource(owner.api_version, owner.kind)
@@ -163,3 +170,4 @@ def test_every_object_can_be_deleted_with_its_children(upgrade: Upgrade) -> None
 
     assert "ConfigMap clients/orders" in upgrade.before.objects
     wait_until_empty(remaining, "all objects and their children are gone")
+    assert scene.snapshot()["Secret default/orders"].uid == upgrade.before.objects["Secret default/orders"].uid

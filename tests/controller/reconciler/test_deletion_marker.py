@@ -8,11 +8,11 @@ import pytest
 from informers import ForbiddenError, ServiceUnavailableError
 from informers.kinds import NAMESPACE
 from pysedna.controller.children.model.tracking import LEFT_BEHIND
-from pysedna.testing import FakeClient
+from pysedna.testing import FakeClient, reconcile_once
 from pysedna.testing.apiserver.garbage.collector import GarbageCollector
 from pysedna.testing.apiserver.garbage.object_graph import ObjectGraph
 from pysedna.testing.fake.client import backend_of
-from tests.controller.children.apps import APP, MAP, App, child, condition, definition, naming
+from tests.controller.children.apps import APP, MAP, STATEFUL_SET, App, child, condition, definition, naming, workload
 from tests.controller.children.markers import MARKER
 from tests.controller.children.program import Programs
 from workqueue.testing import FakeClock
@@ -115,6 +115,50 @@ def test_an_operator_that_may_not_create_markers_says_so_once_and_relies_on_its_
         scene.reconcile()
     assert scene.ending() == expected
     assert ("ChildrenKept: kept ClusterRole a" in caplog.text) is not is_up
+
+
+def test_a_rejected_marker_is_tried_again_without_a_restart_or_an_edit(scene: Scene) -> None:
+    scene.client.fail_next("create", MARKER[1], ForbiddenError("exceeded quota"), times=3)
+    scene.start(APP, RECONCILE, owns=[ROLE], name="apps")
+    scene.settle()
+    for seconds in (5, 10, 20):
+        assert not scene.client.stored(*MARKER)
+        scene.settle(seconds)
+    assert len(scene.client.stored(*MARKER)) == 1
+    scene.delete("Background")
+    scene.reconcile()
+    assert scene.ending() == "deleted"
+
+
+@pytest.mark.parametrize(
+    ("owner", "is_add_on", "is_controller"),
+    [
+        pytest.param(child(APP, spec={"selector": {}}), False, True, id="our own kind"),
+        pytest.param(child(APP, spec={}), True, True, id="the kind of another operator"),
+        pytest.param(child(APP, spec={"selector": {}}), True, False, id="the workload of another operator"),
+        pytest.param(workload(), True, True, id="Deployment"),
+        pytest.param(workload(STATEFUL_SET), True, False, id="StatefulSet"),
+    ],
+)
+def test_the_owner_controls_its_marker_unless_the_owner_may_have_revisions(owner, is_add_on, is_controller) -> None:
+    client, kind = FakeClient(kinds=[definition()]), (owner["apiVersion"], owner["kind"])
+    key = client.resource(kind).create(owner | {"metadata": {"name": "a", "namespace": "default"}}).key
+    reconcile_once(lambda manager: manager.reconciler(kind, RECONCILE, owns=[ROLE], add_on=is_add_on), client, key)
+    [marker] = client.stored(*MARKER)
+    assert (marker.controller is not None) is is_controller
+    assert marker.labels["velero.io/exclude-from-backup"] == "true"
+
+
+def test_a_reconciler_that_adopts_revisions_does_not_take_its_marker_for_a_child(scene: Scene) -> None:
+    listed = []
+
+    def reconcile(obj, context):
+        listed.extend(context.children(MARKER))
+        RECONCILE(obj, context)
+
+    for _ in range(2):
+        scene.app.reconcile(reconcile, ROLE, MARKER, adopt=True)
+    assert (listed, len(scene.client.stored(*MARKER))) == ([], 1)
 
 
 @pytest.mark.parametrize("kind", [MARKER[1], "Namespace"])

@@ -8,6 +8,9 @@ condition that the owner is not being deleted. So a marker that was created too 
 
 The marker is a ControllerRevision, because the roles "edit" and "admin" cannot write that kind. It has no finalizer,
 which would hold up the deletion of its namespace once the operator is gone. We do not watch markers.
+
+A StatefulSet or DaemonSet adopts each ControllerRevision that has no controller and matches its selector, as one with
+only NotIn does. The StatefulSet then deletes the revision, and the DaemonSet's controller crashes if it has no labels.
 """
 
 from __future__ import annotations
@@ -19,7 +22,8 @@ from contextlib import contextmanager, suppress
 
 from informers import AlreadyExistsError, ApiError, GroupVersionKind, NotFoundError, Object, ObjectKey
 from informers.kinds import NAMESPACE
-from pysedna.controller.children.model.tracking import Owner
+from pysedna.controller.children.model.order import is_custom_group
+from pysedna.controller.children.model.tracking import IS_MARKER, ChildId, Owner
 from pysedna.controller.children.requests.client import ChildClient
 from pysedna.controller.children.rules import propagation
 from pysedna.controller.children.rules.propagation import MarkerState
@@ -29,31 +33,43 @@ from pysedna.controller.loop.caches import get_live
 
 KIND = GroupVersionKind("apps/v1", "ControllerRevision")
 PREFIX = "pysedna-deletion-marker-"
-_REFUSED = (
+_LABELS = {IS_MARKER: "true", "velero.io/exclude-from-backup": "true"}  # a restored owner gets a new marker
+_FIRST_BACKOFF, _LONGEST_BACKOFF = 5.0, 300.0
+_REJECTED = (
     "cannot use the deletion marker: %s. If the object is deleted while the operator is down, its children outside "
-    "its namespace will stay. If a permission is missing, generate and apply the operator's manifests again, and "
-    "restart the operator"
+    "its namespace will stay. If a permission is missing, generate and apply the operator's manifests again"
 )
 
 
-def create(client: ChildClient) -> bool:
-    """Create the marker, and return whether it exists."""
-    owner = client.owner.latest
-    reference = owner_reference(owner.obj, controller=False, block_owner_deletion=False)
-    metadata = {"name": _key(owner).name, "namespace": owner.obj.namespace, "ownerReferences": [reference]}
-    exists = False
-    with _unless_refused(client):
-        with suppress(AlreadyExistsError):
-            client.resource(KIND).create({"metadata": metadata, "revision": 0, "data": {}})
-        exists = True
-    return exists  # noqa: RET504 - `_unless_refused` may have skipped the assignment
+def place(client: ChildClient) -> None:
+    """Create the marker, and confirm it in the write that adds our finalizer. If it is rejected, try again later."""
+    memory, is_created = client.memory, False
+    with _unless_rejected(client, logging.DEBUG if memory.marker_backoff else logging.WARNING):
+        _create(client)
+        is_created = True
+    if is_created:
+        client.owner.add_finalizer(annotations=client.owner.latest.confirmation)
+        memory.marker_backoff = 0.0
+    else:
+        memory.marker_backoff = min(2 * memory.marker_backoff, _LONGEST_BACKOFF) or _FIRST_BACKOFF
+        client.owner.delays.append(memory.marker_backoff)
+
+
+def catch_up(client: ChildClient) -> None:
+    """Place a marker that was rejected before, or replace a marker of the first format."""
+    owner = client.owner
+    if not (client.memory.marker_backoff or owner.latest.has_old_marker) or owner.is_ending or owner.attempt.dry_run:
+        return
+    if owner.latest.has_old_marker:  # while it is confirmed, a missing marker would prove a cascading deletion
+        owner.add_finalizer(annotations=dict.fromkeys(owner.latest.confirmation))
+    place(client)
 
 
 def read(client: ChildClient, owner: Owner) -> MarkerState:
     """Return what has happened to the marker of `owner`, which is being deleted and lacks the finalizer "orphan"."""
     if not owner.has_marker:
         return MarkerState.UNKNOWN
-    with _unless_refused(client):
+    with _unless_rejected(client):
         if (marker := get_live(client.resource(KIND), _key(owner))) is not None:
             return MarkerState.REFERENCED if owner.is_referenced_by(marker) else MarkerState.ORPHANED
         # We delete an orphaned marker ourselves. Perhaps another replica has done that, and `owner` is outdated.
@@ -72,8 +88,32 @@ def delete(client: ChildClient) -> None:
 
     An owner that opts out keeps its marker, because ``kubectl replace`` may bring an old confirmation back.
     """
-    with _unless_refused(client), suppress(NotFoundError):
+    with _unless_rejected(client), suppress(NotFoundError):
         client.resource(KIND).delete(_key(client.owner.latest))
+
+
+def _create(client: ChildClient) -> None:
+    owner, markers = client.owner.latest, client.resource(KIND)
+    reference = owner_reference(owner.obj, controller=not _has_own_revisions(owner), block_owner_deletion=False)
+    key = _key(owner)
+    metadata = {"name": key.name, "namespace": key.namespace, "labels": _LABELS, "ownerReferences": [reference]}
+    body = {"metadata": metadata, "revision": 0, "data": {}}
+    try:
+        markers.create(body)
+    except AlreadyExistsError:
+        if IS_MARKER not in (old := markers.get(key)).labels:  # our role does not allow a patch
+            markers.delete(key, uid=old.uid)
+            markers.create(body)
+
+
+def _has_own_revisions(owner: Owner) -> bool:
+    """Return whether another controller may take the revisions that `owner` controls for the history of its pods.
+
+    That controller would release a marker that does not match its selector, and the marker would look orphaned.
+    """
+    if not is_custom_group(ChildId.of(owner.obj).group):
+        return owner.obj.kind in ("DaemonSet", "StatefulSet")
+    return owner.is_add_on and "selector" in (owner.obj.get("spec") or ())
 
 
 def _has_ended_since(namespace: Object, owner: Owner) -> bool:
@@ -88,11 +128,11 @@ def _key(owner: Owner) -> ObjectKey:
 
 
 @contextmanager
-def _unless_refused(client: ChildClient) -> Iterator[None]:
+def _unless_rejected(client: ChildClient, level: int = logging.WARNING) -> Iterator[None]:
     """Go on without the marker if a role, a quota or a policy forbids a request."""
     try:
         yield
     except ApiError as error:
         if error.retriable:
             raise
-        client.owner.log(logging.WARNING, _REFUSED, error)
+        client.owner.log(level, _REJECTED, error)

@@ -40,8 +40,8 @@ class Memory:
         """For each child that waits for related objects, the clock time at which we began to poll."""
         self.has_applied_all: bool | None = False
         """Whether a reconcile has ever written all desired children; None if that is not known. See `handed_over`."""
-        self.is_marker_refused = False
-        """Whether the server has refused to create the owner's deletion marker. The next process tries again."""
+        self.marker_backoff = 0.0
+        """If the server has rejected the owner's deletion marker, the seconds until the next attempt. Otherwise 0."""
         self.searched_in_vain: set[tuple[str, str]] = set()
         """The kinds for which we have looked for children of an earlier operator, and found none. Saves requests."""
         self.unanswered: dict[ChildId, tuple[str, str]] = {}
