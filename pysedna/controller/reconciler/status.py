@@ -63,10 +63,11 @@ OPTED_OUT = Verdict(_NOT_APPLIED, "the operator no longer manages this object")
 FINALIZING = Verdict(_FINALIZING, "the operator is cleaning up after this object")
 ON_HOLD = Verdict(_PAUSED, f"nothing is checked or changed until the annotation {PAUSED} is removed")
 DELETION_ON_HOLD = Verdict(_PAUSED, f"the deletion waits until the annotation {PAUSED} is removed")
-_FOREGROUND = (
-    "; the children may be gone already, because a deletion in the foreground (the default of Argo CD) deletes them "
-    "first. If the cleanup needs a child, create that child again, and delete in the background in the future"
+FOREGROUND_NOTE = (
+    "; the object was deleted in the foreground (the default of Argo CD), which deletes the children first. If the "
+    "cleanup needs a child, create that child again, and delete in the background in the future"
 )
+LEFT_OUT_NOTE = "; the children that finalize has left out stay until it has finished or deletes them: {}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,9 +93,10 @@ def not_ready(child: ChildId, state: Readiness) -> Verdict:
     return Verdict(reason, f"{child} {verb}{': ' if state.message else ''}{state.message}"[:MESSAGE_LIMIT], has_failed)
 
 
-def with_advice_on_foreground(verdict: Verdict) -> Verdict:
-    """Return `verdict` with a note that a foreground deletion may be the reason why `finalize` does not finish."""
-    return verdict._replace(message=verdict.message[: MESSAGE_LIMIT - len(_FOREGROUND)] + _FOREGROUND)
+def with_note(verdict: Verdict, note: str) -> Verdict:
+    """Return `verdict` with `note` at the end of its message, which is shortened if necessary."""
+    note = note[: MESSAGE_LIMIT // 2]
+    return verdict._replace(message=verdict.message[: MESSAGE_LIMIT - len(note)] + note)
 
 
 def worst(verdicts: Iterable[Verdict]) -> Verdict | None:

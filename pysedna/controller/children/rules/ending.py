@@ -36,7 +36,7 @@ An interrupted replacement of a StatefulSet can leave pods without their Statefu
 such pods outside its namespace only with Cascade. Otherwise we keep the pods, and warn (see `kinds.stateful_set`).
 
 `plan_cleanup` applies the table. The module `cleanup` gathers the facts for it, and sends the requests. A `finalize`
-function can also have children pruned, and the module `pruning` then spares the same orphans.
+function can also have all children pruned, and the module `pruning` then spares the same orphans.
 """
 
 from __future__ import annotations
