@@ -121,13 +121,16 @@ def execute(file: str, terminal: str, *command: str) -> int:
     except ProcessLookupError:
         sys.exit("the container has ended")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    # Python would not run the handler if the signal came just before `select` began to wait. The pipe ends that wait.
+    signalled, wakeup = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+    signal.set_wakeup_fd(wakeup)
     adopt()
     try:
         pid, questions = spawn.exec_in_container(launch, command, terminal=terminal == "tty")
         addresses = Addresses(questions, launch["address"], launch["ports"])
         exited = pidfd_open(pid)
-        waiting = [exited, container, *([] if questions is None else [questions])]
-        while not {exited, container}.intersection(ready := select.select(waiting, [], [])[0]):
+        waiting = [exited, container, signalled, *([] if questions is None else [questions])]
+        while not {exited, container, signalled}.intersection(ready := select.select(waiting, [], [])[0]):
             if not addresses.answer():
                 waiting.remove(addresses.listener)
         if exited not in ready:
