@@ -7,6 +7,8 @@ dates and `=` are strings.
 This module parses the syntax with the C library libyaml, from which the Go parser was ported. The module's own code
 then decides whether each value is a string, a number, a boolean or null. Errors never quote a value, because the input
 may be a kubeconfig or a Secret.
+
+The values of valid JSON come from a JSON decoder, because the YAML parser would change some characters in strings.
 """
 
 from __future__ import annotations
@@ -53,6 +55,7 @@ _INTEGER = re.compile(r"[-+]?(0[xX][0-9a-fA-F]+|0[oO][0-7]+|0[bB][01]+|(?P<octal
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
 _SEPARATOR = re.compile(r"^---(.*)", re.MULTILINE)
 _JSON_OBJECT = re.compile(r"\s*(?=\{)")
+_YAML_LINE_BREAK = re.compile(r"[\x85\u2028\u2029]")  # in JSON, these are ordinary characters
 _MAX_DEPTH = 250
 _MAX_ALIASED = 1 << 20
 """The maximum size to which the YAML aliases of one input may expand, counted in values and characters.
@@ -108,12 +111,19 @@ def load_documents(text: str | bytes, *, strict: bool = False) -> Iterator[Docum
     :raises YAMLError: the text is invalid
     """
     try:
+        value = msgspec.json.Decoder(float_hook=_resolve).decode(text)
+    except (msgspec.DecodeError, UnicodeError, RecursionError):
+        value = None
+    if value is not None:
+        yield Document(value, _json_lines(text if isinstance(text, str) else text.decode(), strict))
+        return
+    try:
         yield from _Reader(yaml.parse(text, _LOADER), strict).documents()
     except yaml.MarkedYAMLError as error:
         line = error.problem_mark.line + 1 if error.problem_mark else 1
-        yield _read_json(text, YAMLError(error.problem or "syntax error", line))
+        raise YAMLError(error.problem or "syntax error", line) from None
     except (yaml.reader.ReaderError, UnicodeError):
-        yield _read_json(text, YAMLError("expected UTF-8 text without control characters", 1))
+        raise YAMLError("expected UTF-8 text without control characters", 1) from None
 
 
 def load_objects(text: str) -> Iterator[Document]:
@@ -198,16 +208,17 @@ def _items(document: Document) -> list[Document]:
     return items
 
 
-def _read_json(text: str | bytes, otherwise: YAMLError) -> Document:
-    """Parse `text` as JSON after the YAML parser has rejected it.
+def _json_lines(text: str, strict: bool) -> Mapping[FieldPath, int]:
+    """Return the line numbers of the fields in valid JSON, which only the YAML parser can tell.
 
-    Some JSON is not valid YAML 1.1, for example a string with an emoji that is escaped as a surrogate pair. If `text`
-    is not valid JSON either, raise the YAML error that is passed as `otherwise`.
+    Some JSON is not valid YAML 1.1, for example a string with an emoji that is escaped as a surrogate pair. All fields
+    of such a document are reported on its first line.
     """
+    escaped = _YAML_LINE_BREAK.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
     try:
-        return Document(msgspec.json.decode(text), {(): 1})
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
-        raise otherwise from None
+        return next(_Reader(yaml.parse(escaped, _LOADER), strict).documents()).lines
+    except yaml.YAMLError:
+        return {(): 1}
 
 
 class _Reader:

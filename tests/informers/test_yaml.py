@@ -115,6 +115,25 @@ def test_json_is_read_even_where_it_is_not_yaml() -> None:
     assert yaml.load_all(json.dumps({"a": "😀"})) == [{"a": "😀"}]
 
 
+@pytest.mark.parametrize("text", ["a\x85b", "a \u2028 b", "a \u2029 b"])
+def test_json_keeps_the_characters_that_are_line_breaks_in_yaml(text: str) -> None:
+    value = {"a": text, "b": {text: 1}}
+    written = json.dumps(value, ensure_ascii=False, indent=1)
+    assert yaml.load(written) == yaml.load(written.encode()) == value
+    documents = list(yaml.load_objects(f"{written}\n{written}"))
+    assert [each.value for each in documents] == [value, value]
+    assert [(each.line("b"), each.line("b", text)) for each in documents] == [(3, 4), (9, 10)]
+
+
+def test_a_whole_number_in_json_is_an_integer_as_in_kubectl() -> None:
+    assert canonical(yaml.load('{"a": [1.0, 1e3, 1.5]}')) == canonical({"a": [1, 1000, 1.5]})
+
+
+def test_a_strict_read_rejects_a_duplicate_key_in_json() -> None:
+    with pytest.raises(YAMLError, match='line 2: found duplicate key "a"'):
+        list(yaml.load_documents('{"a": 1,\n"a": 2}', strict=True))
+
+
 def test_an_alias_is_a_copy() -> None:
     first, second = yaml.load("[&a {b: []}, *a]")
     assert first["b"] is not second["b"]
