@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import lru_cache
 
 from informers import Client, Kind, Object, ObjectKey, SharedInformer, SharedInformerFactory, kind_of
@@ -40,7 +40,7 @@ class WatchedKinds:
             field_selector=watch.field_selector,
             metadata_only=watch.metadata_only,
             managed_fields=watch.managed_fields,
-            transform=watch.transform,
+            transform=None if watch.transform is None else _KeepingLabels(watch.transform),
             variant=variant,
         )
 
@@ -68,3 +68,22 @@ class WatchedKinds:
         resource = self._client.resource(owner)
         mapping = lru_cache(lambda: owners(owner, cluster_scoped=not resource.info().namespaced))
         return Watch(child.kind, lambda obj: mapping()(obj), child.predicates, **child.keywords())
+
+
+@dataclass(frozen=True)
+class _KeepingLabels:
+    """Calls a transform, and gives the result the labels of the original object.
+
+    A list by label is answered by the cache or by the API server, and both must select the same objects. Instances with
+    the same transform are equal, which lets their watches share an informer.
+    """
+
+    transform: Callable[[Object], Object]
+
+    def __call__(self, obj: Object) -> Object:
+        result = self.transform(obj)
+        if not isinstance(result, Object) or result.labels == obj.labels:  # the informer reports a wrong type
+            return result
+        manifest = result.to_dict()
+        manifest["metadata"]["labels"] = obj.labels
+        return Object.from_dict(manifest, managed_fields=True, source=result.source)

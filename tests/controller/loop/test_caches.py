@@ -98,6 +98,28 @@ def test_options_change_the_cost_of_reads_but_not_their_results(fake, options, g
     assert verbs == ["get"] * gets + ["list"] * lists
 
 
+@pytest.mark.parametrize("labels", [None, {"app": "db"}, {"app": "web", "added": "x"}], ids=["drop", "change", "add"])
+@pytest.mark.parametrize("cached", [None, "app"])
+def test_a_transform_does_not_change_what_a_label_selector_selects(fake, labels, cached):
+    def relabel(obj):
+        return Object.from_dict(obj | {"metadata": obj.metadata | {"labels": labels}, "data": {}})
+
+    def read(context):
+        selectors = ["app=web", "app,app!=web", "app,added"]
+        lists = [context.list(SECRET, label_selector=each) for each in selectors]
+        lists += [context.lister(SECRET).list(label_selector=each) for each in selectors]
+        return [[(secret.name, secret["data"]) for secret in each] for each in lists]
+
+    assert reconcile_once(fake, read, label_selector=cached, transform=relabel) == ([[("ours", {})], [], []] * 2, [])
+
+
+def test_watches_with_the_same_transform_share_a_cache(fake):
+    manager = Manager(fake, name="m", http=None)
+    for name in "ab":
+        manager.controller(name, SECRET, Runs(), cache=CacheOptions(transform=without_data))
+    assert len(manager.informers.informers()) == 1
+
+
 def test_an_object_that_the_cache_lacks_costs_requests_only_in_its_own_namespace(fake):
     def read(context):
         return [[secret.name for secret in context.list(SECRET, namespace=namespace)] for namespace in "ab"]
