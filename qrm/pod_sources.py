@@ -26,6 +26,11 @@ _WATCH_TIMEOUT = 120.0
 
 The agent runs on every node. Without HTTP/2, the default would make 5,000 nodes send 400 requests per second.
 """
+_MAX_PENDING = 1024
+"""The number of waiting events above which the events of each pod are merged.
+
+The agent has a memory limit, which a tenant must not be able to exceed by updating pods faster than a handler works.
+"""
 
 
 class PodSource(Protocol):
@@ -70,7 +75,7 @@ class ApiPods:
             if event.old is None or event.new is None or Pod.from_object(event.old) != Pod.from_object(event.new):
                 changed()
 
-        self._informer.add_event_handler(on_event=notify)
+        self._informer.add_event_handler(on_event=notify, max_pending=_MAX_PENDING)
         self._informer.start()
 
     def add_handler(self, handler: Callable[[Event, Pod], object]) -> Registration:
@@ -79,7 +84,8 @@ class ApiPods:
         The objects in the event have only the fields that `qrm.trimmed_pods.trim` keeps.
         """
         return self._informer.add_event_handler(
-            on_event=lambda event: handler(event, Pod.from_object(event.object, self._ceilings))
+            on_event=lambda event: handler(event, Pod.from_object(event.object, self._ceilings)),
+            max_pending=_MAX_PENDING,
         )
 
     def pods(self) -> list[Pod]:

@@ -157,7 +157,7 @@ def test_a_late_handler_sees_everything_and_misses_nothing(informers):
     writing = threading.Thread(target=lambda: [source.modify(pod(f"p{n % 50}", app=str(n))) for n in range(1000)])
     writing.start()
     late = [Recorder() for _ in range(20)]
-    registrations = [informer.add_event_handler(on_event=handler, max_pending=None) for handler in late]
+    registrations = [informer.add_event_handler(on_event=handler) for handler in late]
     writing.join()
     for registration in registrations:
         registration.wait_for_sync(10)
@@ -259,7 +259,19 @@ def test_a_filter_turns_entering_into_add_and_leaving_into_delete_with_the_old_o
     ]  # fmt: skip
 
 
-def test_a_slow_handler_is_bounded_and_blocks_no_other(source, informers, recorder):
+def test_a_handler_that_is_busy_with_a_long_first_list_gets_every_event(informers, recorder):
+    source, go_on = RecordingListWatch([pod(f"old-{number}") for number in range(1200)]), threading.Event()
+    informer = informers(source)
+    informer.add_event_handler(on_add=lambda obj, is_initial: go_on.wait(10), on_event=recorder)
+    informer.start()
+    informer.wait_for_sync(10)
+    informer.wait_for(source.add(pod("short")), 10)
+    informer.wait_for(source.delete("ns/short"), 10)
+    go_on.set()
+    recorder.wait(1202)
+
+
+def test_a_slow_handler_with_max_pending_is_bounded_and_blocks_no_other(source, informers, recorder):
     busy, go_on = threading.Event(), threading.Event()
     slow: list[Event] = []
 
@@ -270,7 +282,7 @@ def test_a_slow_handler_is_bounded_and_blocks_no_other(source, informers, record
 
     informer = informers(source)
     registration = informer.add_event_handler(on_event=on_event, max_pending=4)
-    informer.add_event_handler(on_event=recorder, max_pending=None)
+    informer.add_event_handler(on_event=recorder)
     informer.start()
     assert busy.wait(10)
     for number in range(200):
