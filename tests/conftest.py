@@ -148,6 +148,14 @@ def cluster(request: pytest.FixtureRequest) -> Cluster:
 
 
 @pytest.fixture
+def no_garbage_collector() -> Iterator[None]:
+    """Turns the garbage collector off, so that only objects outside of reference cycles are freed."""
+    gc.disable()
+    yield
+    gc.enable()
+
+
+@pytest.fixture
 def server_version(cluster: Cluster) -> tuple[int, int]:
     """The Kubernetes version of `cluster`. Tests expect the exact answers of (1, 37), and allow for older servers."""
     return kubernetes_version(cluster.client)

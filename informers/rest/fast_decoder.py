@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Sequence
+from functools import lru_cache
 from typing import Any, Protocol
 
 import msgspec
@@ -28,7 +29,8 @@ ABSENT = msgspec.Raw()
 # the memory that a malicious server can make us use.
 _MOST_FIELDS = 32
 # msgspec writes field names without escaping them, so a `Shape` supports only names that need no escapes in JSON.
-_can_be_named = re.compile(r'[^"\\\x00-\x1f]*').fullmatch
+# The length is limited because a `Shape` outlives its client.
+_can_be_named = re.compile(r'[^"\\\x00-\x1f]{,100}').fullmatch
 
 _Text = str | None | msgspec.UnsetType
 
@@ -122,12 +124,17 @@ class Shape:
         """Return a `Shape` that can decode the top-level field names in `fields`, in addition to the known names.
 
         Return `self` if all names are already known, or if there would be more than `_MOST_FIELDS` names. A name that
-        needs escaping in JSON is never added, so an object with such a field always goes through the slower decoder.
+        is very long or needs escaping in JSON is never added, so an object with such a field always goes through the
+        slower decoder.
         """
         combined = self.fields.union(filter(_can_be_named, fields))
         if combined == self.fields or len(combined) > _MOST_FIELDS:
             return self
-        return Shape(combined)
+        return _shared_shape(combined)
+
+
+# A `Shape` defines classes, which only the garbage collector can free. So clients share their shapes.
+_shared_shape = lru_cache(maxsize=128)(Shape)
 
 
 def _struct(name: str, fields: list[Any], **options: Any) -> type[Any]:

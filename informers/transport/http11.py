@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection
+from contextlib import suppress
 from urllib.parse import quote
 
 import httptools
@@ -123,13 +124,18 @@ class ResponseParser:
         pieces = self._pieces[:]
         self._pieces.clear()
         if self.is_complete:
-            del self._parser  # the parser refers back to this object; break the cycle so that both are freed promptly
+            self.close()
             return [] if self._has_no_body() else pieces
         self._bytes_without_body = 0 if pieces else self._bytes_without_body + len(data)
         if self._bytes_without_body > _MAX_HEADER_BYTES:
             part = "trailers" if self.status else "headers"
             raise InvalidResponse(f"the {part} are longer than {_MAX_HEADER_BYTES} bytes")
         return pieces
+
+    def close(self) -> None:
+        """Drop the parser of httptools, which forms a reference cycle with this object. Idempotent."""
+        with suppress(AttributeError):
+            del self._parser
 
     def _end(self) -> None:
         """Handle the end of the connection.

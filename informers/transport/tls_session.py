@@ -82,5 +82,5 @@ class TlsSession:
         except ssl.SSLWantReadError:
             pass
         except ssl.SSLError as error:
-            self.error = error
+            self.error = error.with_traceback(None)  # the traceback would refer back to this session
         return b"".join(records)
