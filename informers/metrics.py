@@ -122,7 +122,7 @@ class PrometheusInformerMetrics:
     `informer_handler_coalesced_total` and `informer_handler_failed_total`.
 
     If several informers have the same name, their values are added up. The exceptions are the resourceVersion and the
-    lag, for which the maximum is reported. An informer that has been garbage collected is no longer reported.
+    lag, for which the maximum is reported. A stopped informer is not reported.
 
     :param registry: the registry for the metrics; None creates a new registry, available as the attribute `registry`
     """
@@ -146,14 +146,15 @@ class PrometheusInformerMetrics:
         :param status: the informer's bound method `status`. Only a weak reference to it is kept.
         """
         with self._lock:
-            # Drop the collected informers here too, because the metrics might never be scraped.
+            # Drop the freed informers here too, because the metrics might never be scraped.
             self._informers = [*(each for each in self._informers if each() is not None), weakref.WeakMethod(status)]
 
     def collect(self) -> Iterator[Metric]:
         """Return the current metrics. Called by the registry on each scrape."""
         table = _Table()
         for status in self._statuses():
-            _fill(table, status)
+            if status.state != "stopped":
+                _fill(table, status)
         yield from table.families()
 
     def _statuses(self) -> list[InformerStatus]:

@@ -95,7 +95,7 @@ class InformerMetricsProvider(Protocol):
     """The interface of a metrics exporter. An informer registers with the exporter when the informer is created."""
 
     def informer(self, status: Callable[[], InformerStatus]) -> None:
-        """Start reporting an informer.
+        """Report an informer until the `state` of its status is "stopped".
 
         :param status: the informer's bound method that returns its status. Keep only a weak reference to the method,
             because a strong reference would prevent the informer from being freed.

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import gc
-
 import pytest
 
 from informers.metrics import PrometheusInformerMetrics
@@ -54,5 +52,16 @@ def test_informers_of_one_name_are_summed_and_dead_ones_are_dropped():
     assert provider.registry.get_sample_value("informer_objects", {"name": "pods"}) == 2
     made.clear()
     del informer
-    gc.collect()
     assert provider.registry.get_sample_value("informer_objects", {"name": "pods"}) is None
+
+
+def test_a_stopped_informer_leaves_the_metrics_although_it_is_still_referenced(informers):
+    provider = PrometheusInformerMetrics()
+    old, new = (informers(FakeListWatch([pod("a")]), name="pods", metrics=provider) for _ in range(2))
+    for informer in (old, new):
+        informer.start()
+        informer.wait_for_sync(10)
+    old.stop()
+    assert provider.registry.get_sample_value("informer_objects", {"name": "pods"}) == 1
+    new.stop()
+    assert provider.registry.get_sample_value("informer_synced", {"name": "pods"}) is None
