@@ -4,7 +4,7 @@
 - `member` is the thread that connects to one member cluster and probes it. No reconcile waits for that thread.
 - `connection` is a client of a member with its caches. It lives until a probe fails or the Secret changes.
 - `health` has the rules for probes and caches, without I/O.
-- `garbage` frees closed connections, and `metrics` reports which members are available.
+- `metrics` reports which members are available.
 
 A rotation, a restart and a failed probe are all handled in the same way: the old connection is closed, and a new one is
 made. Meanwhile the member is *pending*, and the reconciles that need it are put off without a change of their status.

@@ -11,7 +11,6 @@ from typing import Any, cast
 from informers import (
     Client,
     InformersError,
-    InformerStatus,
     ObjectKey,
     ReflectorConfig,
     RequestError,
@@ -58,9 +57,8 @@ class Connection:
         self.is_closed = False
         self.requests: dict[object, float] = {}
         """When each unanswered request of a reconcile was sent, in monotonic time."""
-        self._metrics = _MetricsUntilClosed(settings.metrics)
         self._informers = SharedInformerFactory(
-            client, metrics=self._metrics, reflector_config=settings.reflector_config, prefix=f"cluster {key}: "
+            client, metrics=settings.metrics, reflector_config=settings.reflector_config, prefix=f"cluster {key}: "
         )
 
     def client(self, when_closed: type[Exception]) -> Client:
@@ -109,7 +107,6 @@ class Connection:
         """Stop the caches and abort the requests in flight, without waiting."""
         self.is_closed = True
         self._informers.stop(0)
-        self._metrics.close()
         if not self._is_borrowed:
             self._client.close()
 
@@ -146,29 +143,3 @@ class _MemberBackend:
         finally:
             del connection.requests[request]
         raise self._when_closed(f"cluster {connection.key}: the connection was closed")
-
-
-class _MetricsUntilClosed:
-    """Passes informers on to the manager's metrics, which refer to them only weakly, and lets go of them in `close`.
-
-    A stopped informer would otherwise be added to its successor of the same name until it is garbage collected.
-    """
-
-    def __init__(self, metrics: InformerMetricsProvider) -> None:
-        self._metrics = metrics
-        self._reported: list[_Reported] = []
-
-    def informer(self, status: Callable[[], InformerStatus]) -> None:
-        self._reported.append(reported := _Reported(status))
-        self._metrics.informer(reported.status)
-
-    def close(self) -> None:
-        self._reported.clear()
-
-
-@dataclass(eq=False)
-class _Reported:
-    read: Callable[[], InformerStatus]
-
-    def status(self) -> InformerStatus:
-        return self.read()

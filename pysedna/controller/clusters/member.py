@@ -12,7 +12,6 @@ from informers.redaction import redact_record
 from informers.support import describe_exception
 from pysedna.controller.clusters import health
 from pysedna.controller.clusters.connection import Connection
-from pysedna.controller.clusters.garbage import Garbage
 from pysedna.controller.loop.seen_secrets import SECRET, SeenSecrets
 
 _log = logging.getLogger(__name__)
@@ -27,10 +26,8 @@ class Member:
     :param on_change: called on the member's thread when the member becomes available or unavailable
     """
 
-    def __init__(
-        self, secret: Object, connect: Callable[[Object], Connection], on_change: Callable[[], None], garbage: Garbage
-    ) -> None:
-        self.secret, self._connect, self._on_change, self._garbage = secret, connect, on_change, garbage
+    def __init__(self, secret: Object, connect: Callable[[Object], Connection], on_change: Callable[[], None]) -> None:
+        self.secret, self._connect, self._on_change = secret, connect, on_change
         self.state: Connection | str | None = None
         """The connection if the member is available, the reason if it is unavailable, or None while it is pending."""
         self._connection: Connection | None = None
@@ -72,8 +69,6 @@ class Member:
             connection.close()
             connection.join()
             self._connection = None
-            if connection.caches:
-                self._garbage.add()
 
     def _follow(self, connection: Connection) -> None:
         """Probe the server and look at the caches until the member is stopped. Raise if a probe fails."""

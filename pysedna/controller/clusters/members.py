@@ -15,7 +15,6 @@ from informers import Client, ConfigError, Object, ObjectKey
 from informers.objects import as_key
 from pysedna.controller.clusters import health
 from pysedna.controller.clusters.connection import Connection, Settings
-from pysedna.controller.clusters.garbage import Garbage
 from pysedna.controller.clusters.member import Member
 from pysedna.controller.errors import ClusterNotFound, ClusterUnavailable
 from pysedna.controller.loop.attempt import Attempt, Clusters, Origin
@@ -25,7 +24,7 @@ from workqueue.clock import Deadline
 
 _log = logging.getLogger(__name__)
 _TICK = 0.25  # seconds between two checks for an election, and for requests that hang
-_TIDY_SECONDS = 10.0  # how often deleted objects are forgotten, and closed connections are freed
+_TIDY_SECONDS = 10.0  # how often deleted objects are forgotten
 _JOIN_SECONDS = 0.25  # how long a stop waits for the threads of all members
 
 
@@ -70,7 +69,6 @@ class Members:
         self._threads = WeakSet[threading.Thread]()  # also those of the members that have been stopped
         self._users: dict[Origin, set[ObjectKey]] = {}  # the members that each object's last reconcile has asked for
         self._is_closed = self._is_leader = False
-        self._garbage = Garbage()
         secrets.informer.add_event_handler(on_event=lambda event: self._on_secret(event.object.key))
 
     def enter(self, key: ObjectKey, attempt: Attempt) -> Attempt:
@@ -124,10 +122,9 @@ class Members:
                     known = situation
                     self._update_all(current)
                 self._release_workers()
-                if is_due := time.monotonic() > tidied_at + _TIDY_SECONDS:
+                if time.monotonic() > tidied_at + _TIDY_SECONDS:
                     self._forget_deleted_users()
                     tidied_at = time.monotonic()
-                self._garbage.collect(even_few=is_due)
         finally:
             self._close()
 
@@ -159,7 +156,7 @@ class Members:
             if secret is None or self._is_closed or not (self._is_leader or is_needed or old):
                 return None
             on_change = partial(self._queue_users, key)
-            member = self._members[key] = Member(secret, self._new_connection, on_change, self._garbage)
+            member = self._members[key] = Member(secret, self._new_connection, on_change)
             self._threads.add(member.thread)
             return member
 

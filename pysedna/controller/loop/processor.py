@@ -138,7 +138,12 @@ class Processor:
             if not existed and decision.requeue is Requeue.NO:
                 self.forget_if_gone(key)
             record_outcome(outcome)
-        return outcome
+        try:
+            return outcome
+        finally:
+            # The traceback of an error refers to this function's local variables. Break that reference cycle, which
+            # would keep everything that the reconcile has used, such as the closed connection to a member cluster.
+            del outcome
 
     def call(self, key: ObjectKey, attempt: Attempt) -> Result | Exception | None:
         """Call the handler, and return what it has returned or raised."""

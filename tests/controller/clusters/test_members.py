@@ -2,7 +2,6 @@
 
 import asyncio
 import base64
-import gc
 import threading
 import weakref
 from contextlib import contextmanager
@@ -12,7 +11,7 @@ from prometheus_client import generate_latest
 
 from informers import Client, ClientClosed, ForbiddenError, ObjectKey, RequestTimeout, UnauthorizedError
 from pysedna import ClusterNotFound, ClusterUnavailable, LeaderElection, Manager, Watch
-from pysedna.controller import Cancelled, ControllerError, DuplicateName
+from pysedna.controller import Cancelled, ControllerError, DuplicateName, TemporaryError
 from pysedna.controller.clusters import health, members
 from pysedna.testing import FakeClient, reconcile_once, running_manager
 from tests.controller.diff.previewing import preview
@@ -217,16 +216,34 @@ def test_a_change_of_the_secrets_metadata_keeps_the_connection(hub):
         assert len(hub.edge.lines) == 1
 
 
-def test_closed_connections_are_freed_even_if_python_sees_no_need(hub, monkeypatch):
-    monkeypatch.setattr(members, "_TIDY_SECONDS", 0.0)
-    gc.disable()
-    try:
-        with hub.running():
-            hub.expect("done")
+@pytest.mark.usefixtures("no_garbage_collector")
+@pytest.mark.parametrize("cause", ["rotation", "failed probe"])
+def test_a_closed_connection_is_freed_without_the_garbage_collector(hub, hasty, cause):
+    with hub.running():
+        hub.expect("done")
+        if cause == "failed probe":
+            hub.edge.rejects = True
+        else:
             hub.client.resource(SECRET).replace(secret(text="second-version"), unconditional=True)
-            eventually(lambda: hub.edge.lines[0]() is None, "the first connection is freed")
-    finally:
-        gc.enable()
+        eventually(lambda: hub.edge.lines[0]() is None, "the first connection is freed")
+
+
+@pytest.mark.usefixtures("no_garbage_collector")
+@pytest.mark.parametrize("is_async", [False, True], ids=["def", "async def"])
+def test_a_failed_reconcile_does_not_keep_a_closed_connection_alive(hub, is_async):
+    def fail(key, context):
+        member = context.cluster(EDGE)
+        hub.outcomes["edge"].append("done")
+        raise TemporaryError(f"{member.client.server} is not ready")
+
+    async def fail_async(key, context):
+        fail(key, context)
+
+    hub.reconcile = fail_async if is_async else fail
+    with hub.running():
+        hub.expect("done")
+        hub.client.resource(SECRET).replace(secret(text="second-version"), unconditional=True)
+        eventually(lambda: hub.edge.lines[0]() is None, "the first connection is freed")
 
 
 def test_a_removed_member_differs_from_an_unavailable_one_and_leaves_no_metrics(hub):
