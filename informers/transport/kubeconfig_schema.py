@@ -8,6 +8,7 @@ field by mistake.
 from __future__ import annotations
 
 import re
+from functools import cache
 from typing import Any, Self
 
 import msgspec
@@ -39,9 +40,14 @@ class Section(msgspec.Struct, rename="kebab"):
     def parse(cls, value: object, where: str) -> Self:
         """Validate and convert a mapping. Raises a ConfigError that starts with `where`."""
         try:
-            return msgspec.convert(_known_fields({} if value is None else value, msgspec.inspect.type_info(cls)), cls)
+            return msgspec.convert(_known_fields({} if value is None else value, _schema_of(cls)), cls)
         except msgspec.ValidationError as error:
             raise ConfigError(f"{where}: {error}") from None
+
+
+@cache  # each inspection leaves reference cycles behind, and a hub reads a kubeconfig for each connection
+def _schema_of(cls: type) -> msgspec.inspect.Type:
+    return msgspec.inspect.type_info(cls)
 
 
 def _known_fields(value: object, schema: msgspec.inspect.Type) -> object:
