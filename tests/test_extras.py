@@ -90,14 +90,14 @@ def test_a_command_names_its_extra(command: str, extra: str, tmp_path: Path) -> 
     (tmp_path / "file.py").touch()
     result = run_without_extras("import pysedna.cli; pysedna.cli.main()", command.split(), tmp_path)
     [line] = result.stderr.splitlines()
-    assert line.endswith(f"run pip install 'pysedna[{extra}]=={VERSION}'")
+    assert line.endswith(f"pip install 'pysedna[{extra}]=={VERSION}'")
     assert result.returncode == 1
 
 
 def test_importing_a_missing_optional_package_in_a_controller_names_the_extra(tmp_path: Path) -> None:
     (tmp_path / "app.py").write_text("from lightkube.models.core_v1 import Pod")
     result = run_without_extras("import pysedna.cli; pysedna.cli.main()", ["crds", "app.py"], tmp_path)
-    assert result.stderr.endswith(f"run pip install 'pysedna[models]=={VERSION}'\n")
+    assert result.stderr.endswith(f"pip install 'pysedna[models]=={VERSION}'\n")
 
 
 def test_a_package_can_be_imported_or_names_its_extra(tmp_path: Path) -> None:
@@ -112,7 +112,7 @@ def test_a_package_can_be_imported_or_names_its_extra(tmp_path: Path) -> None:
 
 def test_only_the_fake_client_of_the_test_tools_needs_an_extra(tmp_path: Path) -> None:
     result = run_without_extras("from pysedna.testing import ControlPlane, FakeRecorder, FakeClient", [], tmp_path)
-    assert re.search(r"FakeClient needs \w+: run pip install 'pysedna\[testing]==", result.stderr.splitlines()[-1])
+    assert re.search(r"FakeClient needs \w+: run .*pip install 'pysedna\[testing]==", result.stderr.splitlines()[-1])
 
 
 def test_without_an_installation_the_advice_names_the_checkout(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -120,6 +120,16 @@ def test_without_an_installation_the_advice_names_the_checkout(monkeypatch: pyte
     with pytest.raises(ModuleNotFoundError) as raised, needs_extra("demo", "the demo"):
         __import__("absent")
     assert str(raised.value) == f"the demo needs absent: run pip install '{ROOT}[demo]'"
+
+
+@pytest.mark.parametrize(("installer", "command"), [("pip", "pip install"), ("uv", "uv pip install")])
+def test_the_advice_fits_the_installer(installer, command, tmp_path, monkeypatch):
+    (info := tmp_path / "pysedna-1.dist-info").mkdir()
+    (info / "METADATA").write_text("Name: pysedna\nVersion: 1\n")
+    (info / "INSTALLER").write_text(installer)
+    monkeypatch.syspath_prepend(tmp_path)
+    with pytest.raises(ModuleNotFoundError, match=rf"run {command} 'pysedna\[demo]==1'"), needs_extra("demo", "a demo"):
+        __import__("absent")
 
 
 def test_a_missing_module_of_our_own_is_not_blamed_on_an_extra() -> None:
@@ -150,4 +160,4 @@ def test_a_unit_test_needs_only_the_extra_testing(tmp_path: Path) -> None:
 )
 def test_what_the_extra_testing_lacks_names_its_extra(code: str, extra: str, tmp_path: Path) -> None:
     error = run_without_extras(WITH_TESTING + code, [], tmp_path).stderr.splitlines()[-1]
-    assert re.search(rf"MissingExtraError: .* run pip install 'pysedna\[{extra}]==", error)
+    assert re.search(rf"MissingExtraError: .* pip install 'pysedna\[{extra}]==", error)

@@ -44,7 +44,9 @@ def _advice(extra: str) -> str:
     from importlib import metadata  # slow to import
 
     try:
-        # pip keeps the installed version, wherever that came from. In another environment, the command fails.
-        return f"run pip install 'pysedna[{extra}]=={metadata.version('pysedna')}'"
+        installed = metadata.distribution("pysedna")
     except metadata.PackageNotFoundError:  # the packages are imported from a checkout
         return f"run pip install '{Path(__file__).parents[2]}[{extra}]'"
+    # The installer keeps the installed version, wherever that came from. In another environment, the command fails.
+    pip = "uv pip" if (installed.read_text("INSTALLER") or "").strip() == "uv" else "pip"
+    return f"run {pip} install 'pysedna[{extra}]=={installed.version}'"
