@@ -5,6 +5,7 @@ This is the only module of the package that imports pytest.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
     from pysedna.testing.cluster import LocalCluster
 
 _SUMMARIES = 5
+_UNCHECKED_RULE = re.compile(r"\w+: only a real API server checks the rule .*")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -31,7 +33,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Print the coverage summaries of `assert_converges`, since pytest hides the output of tests that pass."""
+    """Print what `assert_converges` has covered, and the unchecked rules of CRDs, which passing tests hide."""
     passed = terminalreporter.stats.get("passed", ())
     found = [(report.nodeid, text) for report in passed for text in SUMMARY.findall(report.capstdout)]
     if len(found) > _SUMMARIES:
@@ -39,6 +41,8 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     else:
         for test, text in found:
             terminalreporter.write_line(f"\n{test}\n{text}")
+    for warning in sorted({text for report in passed for text in _UNCHECKED_RULE.findall(report.caplog)}):
+        terminalreporter.write_line(warning, yellow=True)
 
 
 @pytest.fixture

@@ -28,6 +28,7 @@ from pysedna.sedna.jobs.children.workload import check, workloads_of
 from pysedna.testing import FakeClient
 from pysedna.testing.apiserver.registry.rules import UNCHECKED
 from pysedna.testing.apiserver.store.naming import subdomain_problem
+from pysedna.testing.fake.client import backend_of
 
 FieldErrors = Iterator[tuple[str, str]]
 """Pairs of a field path and a message that says what is wrong with the field."""
@@ -74,6 +75,11 @@ class Validator:
             if version["served"]
         ]
         self._known = list(dict.fromkeys([*served, *self._job_kinds]))
+
+    @property
+    def unchecked_rules(self) -> int:
+        """The number of CEL rules and patterns that have been skipped so far, each with a warning in the log."""
+        return len(backend_of(self._server).registry.unchecked_rules)
 
     def check(self, text: str) -> Report:
         """Check the text of a YAML or JSON file."""

@@ -55,3 +55,25 @@ def test_it(local_cluster):
     local_cluster.client.resource("v1", "Node").wait_until("edge", bool, 60)
 """
     assert "1 passed" in run(tmp_path, test, PYTEST_ADDOPTS=option)
+
+
+@pytest.mark.slow
+def test_a_rule_that_passing_tests_have_not_checked_is_named_once(tmp_path: Path) -> None:
+    test = """
+from typing import Annotated
+import pytest
+from pysedna import CustomResource, crd, rule
+from pysedna.testing import FakeClient
+
+class Link(CustomResource):
+    api_version = "example.com/v1"
+    spec: Annotated[str, rule("isURL(self)", "must be a URL")]
+
+@pytest.mark.parametrize("name", "ab")
+def test_it(name):
+    link = {"metadata": {"name": name, "namespace": "default"}, "spec": "x"}
+    FakeClient(kinds=[crd(Link)]).resource(Link).create(link)
+"""
+    output = run(tmp_path, test)
+    assert "2 passed" in output
+    assert output.count("Link: only a real API server checks the rule 'isURL(self)'") == 1

@@ -50,6 +50,8 @@ def command(files: tuple[str, ...], host_paths: "HostPaths") -> None:
         skipped.update(f"{kind} in {api_version}" for api_version, kind in report.skipped)
         mistakes += len(report.mistakes)
     summary = f"checked {_count(checked, 'object')} in {_count(read, 'file')}"
+    if validator.unchecked_rules:
+        summary += f", except for {_count(validator.unchecked_rules, 'rule')} that only a real API server checks"
     for kind, number in skipped.items():
         click.echo(printable(f"skipped {_count(number, 'object')} of the unknown kind {kind}"), err=True)
     if mistakes:

@@ -29,6 +29,7 @@ class Coverage:
     :param fields_left_out: the fields that were not edited, either because no alternative value was found or because
         `assert_converges` had reached its work limit (the `budget` argument).
     :param faults_left_out: the number of runs with faults that were not played because that work limit was reached.
+    :param unchecked_rules: the CEL rules and patterns of CRDs that only a real API server would have checked.
     """
 
     runs: int = 0
@@ -37,6 +38,7 @@ class Coverage:
     rejected: dict[str, str] = field(default_factory=dict)
     fields_left_out: list[str] = field(default_factory=list)
     faults_left_out: int = 0
+    unchecked_rules: set[str] = field(default_factory=set)
 
     def __str__(self) -> str:
         lines = [f"assert_converges passed {self.runs} runs, {self.faults.total()} of them with faults"]
@@ -49,6 +51,8 @@ class Coverage:
             lines.append(f"not edited: {_some(self.fields_left_out)}")
         if self.faults_left_out:
             lines.append(f"not played: {self.faults_left_out} runs with faults; pass a larger `budget` to play them")
+        if self.unchecked_rules:
+            lines.append(f"rules not checked: {_some([*map(repr, sorted(self.unchecked_rules))])}")
         return "\n  ".join(lines)
 
 

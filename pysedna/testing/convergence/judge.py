@@ -174,6 +174,9 @@ def report(run: ScenarioRun, problem: Problem, advice: str = "") -> AssertionErr
     lines += ["", f"Now {problem.text}", "", f'To debug this run, pass replay="{replay}" and set a breakpoint.']
     if advice := advice or _advice(run, problem):
         lines.append(advice)
+    if run.unchecked_rules:
+        rules = ", ".join(map(repr, run.unchecked_rules))
+        lines.append(f"Only a real API server checks the rules {rules}. If they forbid a step above, skip that step.")
     failure = AssertionError("\n".join(lines))
     failure.__cause__ = run.violation and run.violation.__cause__
     return failure

@@ -178,6 +178,8 @@ class ScenarioRun:
     violation: Violation | None = None
     exceptions: dict[str, Raised] = field(default_factory=dict)
     """The first exception that was raised or logged at each line of code, except for exceptions caused by a fault."""
+    unchecked_rules: list[str] = field(default_factory=list)
+    """The rules of CRDs that the API server has skipped. A real server might have rejected a write of this run."""
     has_failed_step: bool = False
     used_random: bool = False
     cost: int = 0

@@ -76,6 +76,7 @@ class Search:
         self.has_replayed |= is_replay
         run = play(scenario, faults, silent=not is_replay, **options)
         self.coverage.runs += 1
+        self.coverage.unchecked_rules.update(run.unchecked_rules)
         self.spent += run.cost
         for step_record in run.step_records if self.skips("stale-config") else ():
             step_record.stale.clear()

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 from informers import InvalidError
 from pysedna import CustomResource, crd, rule
 from pysedna.cli.sedna.validate import command as validate
-from pysedna.testing import LocalCluster
+from pysedna.testing import FakeClient, LocalCluster, assert_converges
 
 
 @pytest.fixture(autouse=True)
@@ -41,6 +41,35 @@ def test_each_unchecked_rule_and_pattern_is_named_once_and_the_other_checks_stay
     assert of_pattern == "Note: only a real API server checks the rule '^[a-z]+$': google-re2 is not installed"
 
 
+def test_an_immutable_field_is_still_checked():
+    class Fixed(CustomResource):
+        api_version = "example.com/v1"
+        spec: Annotated[dict[str, int], rule("self == oldSelf", "is immutable")]
+
+    objects = FakeClient(kinds=[crd(Fixed)]).resource("example.com/v1", "Fixed")
+    objects.create({"metadata": {"namespace": "default", "name": "a"}, "spec": {"size": 1}})
+    objects.patch("default/a", {"metadata": {"labels": {"a": "b"}}})
+    with pytest.raises(InvalidError, match="is immutable"):
+        objects.patch("default/a", {"spec": {"size": 2}})
+
+
+def test_assert_converges_names_the_unchecked_rules_whether_it_passes_or_fails():
+    def reconcile(note, context):
+        context.apply_children([{"apiVersion": "v1", "kind": "ConfigMap"}])
+
+    def setup(manager):
+        manager.reconciler(Note, reconcile, owns=[("v1", "ConfigMap")], add_on=True)
+
+    def invariant(client):
+        assert not client.stored("example.com/v1", "Note")
+
+    note = {"metadata": {"namespace": "default", "name": "a"}, "spec": {"text": "a"}}
+    steps = [lambda client: client.resource("example.com/v1", "Note").create(note)]
+    assert """rules not checked: '^[a-z]+$', "self.text""" in str(assert_converges(setup, steps, kinds=[crd(Note)]))
+    with pytest.raises(AssertionError, match="Only a real API server checks the rules"):
+        assert_converges(setup, steps, kinds=[crd(Note)], invariant=invariant)
+
+
 def test_a_webhook_with_a_match_condition_is_rejected_with_the_reason():
     webhook = {
         "name": "a.example.com",
@@ -60,4 +89,5 @@ def test_validate_names_the_rule_that_it_has_not_checked(caplog):
         "spec": {"url": "s3://bucket/a.txt", "format": "txt", "nodeName": "edge", "credentialName": "keys"}}"""
     result = CliRunner().invoke(validate, ["-"], input=dataset)
     assert result.exit_code == 0, result.output
+    assert "that only a real API server checks: no mistakes found" in result.output
     assert [text for text in caplog.messages if "credentialName" in text and "cel-expr-python" in text]

@@ -93,6 +93,8 @@ class Registry:
         self.now = now
         self._standalone = standalone
         self.kinds = Kinds()
+        self.unchecked_rules: set[tuple[str, str]] = set()
+        """The kind and the text of each CEL rule or pattern that was skipped in a write."""
         self._committed = committed
         self._deleting_definitions: set[ObjectKey] = set()
         self._namespaces = built_in("Namespace")
@@ -232,7 +234,6 @@ class Registry:
     def _custom_hooks(self, kinds: list[Kind]) -> Hooks:
         by_version = {kind.api_version: kind for kind in kinds}
         storage = kinds[0].resource
-        warned: set[str] = set()
 
         def prepare(obj: Json, old: Json | None, subresource: str | None) -> Json:
             kind = by_version.get(obj["apiVersion"]) or kinds[0]
@@ -241,8 +242,8 @@ class Registry:
             problems = list(metadata_problems(storage, obj["metadata"]))
             problems += kind.custom.schema.problems(obj, old)
             for rule, why in kind.custom.schema.skipped_rules.items():
-                if rule not in warned:
-                    warned.add(rule)
+                if (storage.kind, rule) not in self.unchecked_rules:
+                    self.unchecked_rules.add((storage.kind, rule))
                     _log.warning("%s: only a real API server checks the rule %r: %s", storage.kind, rule, why)
             if problems:
                 raise invalid(storage.group, storage.kind, obj["metadata"]["name"], problems)

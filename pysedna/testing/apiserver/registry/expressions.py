@@ -17,7 +17,7 @@ from pysedna.testing.apiserver.store.failures import UNSUPPORTED
 BOOL, STRING = "BOOL", "STRING"
 UNKNOWN = "DYN"
 """The type of an expression whose type is not known at compile time, such as a field access."""
-NO_ENGINE = "cel-expr-python is not installed (the extra localcluster has it up to Python 3.14)"
+NO_ENGINE = 'cel-expr-python is not installed (see "Without CEL or RE2" in docs/start/install.md)'
 # Matches the errors about CEL functions that we lack, because they belong to Kubernetes' libraries or to an extension.
 _MISSING_LIBRARY = re.compile(
     "undeclared reference to '(isURL|url|isQuantity|quantity|isIP|ip|isCIDR|cidr|isSemver|semver|format|sets"

@@ -5,7 +5,8 @@ Rules are compiled when their CustomResourceDefinition is written, and evaluated
 
 Rules are compiled without knowing the types of the fields. A misspelled field name in a rule therefore causes an error
 only when an object is written. A real API server detects this mistake earlier and rejects the CustomResourceDefinition.
-A rule that only a real API server can evaluate is skipped. Without the CEL engine, all rules are skipped.
+A rule that only a real API server can evaluate is skipped. Without the CEL engine, so are all other rules,
+except the rule that makes a field immutable: operators rely on that rule, and their tests would fail without it.
 """
 
 import re
@@ -101,10 +102,13 @@ class Rules:
 
     def _violation(self, rule: Mapping[str, str], variables: Mapping[str, Any]) -> str:
         """Return the error message for a violated rule, or "" if the rule is satisfied or skipped."""
-        if not has_engine():
-            return self._skip(rule, NO_ENGINE)
         if rule.get("optionalOldSelf"):
             return self._skip(rule, "optionalOldSelf is not supported")
+        failure = rule.get("message") or f"failed rule: {rule['rule'].strip()}"
+        if not has_engine():
+            if "".join(rule["rule"].split()) not in ("self==oldSelf", "oldSelf==self"):
+                return self._skip(rule, NO_ENGINE)
+            return "" if variables["self"] == variables["oldSelf"] else failure
         try:
             if _EXPRESSIONS.evaluate(rule["rule"], variables) is True:
                 return ""
@@ -117,7 +121,7 @@ class Rules:
         message = ""
         with suppress(RuntimeError):
             message = str(_EXPRESSIONS.evaluate(rule.get("messageExpression") or "''", variables)).strip()
-        return message or rule.get("message") or f"failed rule: {rule['rule'].strip()}"
+        return message or failure
 
     def _skip(self, rule: Mapping[str, str], why: str) -> str:
         self.skipped[rule["rule"]] = why
