@@ -161,7 +161,7 @@ def _compare(child: Object, manifest: Json, app: Object) -> Iterator[str]:
 
 def _has_marker(app: Object, child: Object) -> bool:
     """Whether `app` confirms a deletion marker of the reconciler that has written `child`."""
-    return app.annotations.get(f"marker.pysedna.io/{child.annotations.get(CONTROLLER_LABEL)}") == app.uid
+    return app.annotations.get(f"marker.pysedna.io/{child.annotations.get(CONTROLLER_LABEL)}", "").startswith(app.uid)
 
 
 def _is_broken(part: Object | None) -> bool:
