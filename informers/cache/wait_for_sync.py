@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import logging
 import threading
 from collections.abc import Callable, Iterable, Sequence
@@ -71,8 +72,10 @@ def _wait_for_all(informers: Sequence[Syncing], timeout: float, *, fail_fast: bo
         try:
             informer.wait_for_sync(deadline.left(), fail_fast=fail_fast)
         except SyncError as error:
-            failures.append((informer, error))
-            if not isinstance(error, SyncTimeout):
+            if isinstance(error, SyncTimeout):
+                failures.append((informer, copy.copy(error)))  # the traceback would form a cycle with `failures`
+            else:
+                failures.append((informer, error))
                 # The error is not a timeout, so this informer will never sync and the whole wait has failed. Do not
                 # wait for the remaining informers, but only check whether they have synced.
                 deadline = Deadline(0.0)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import itertools
 import weakref
 
 import pytest
 
 from informers import Client, ObjectKey, SharedInformer, SharedInformerFactory
-from informers.errors import ConnectionReset
+from informers.errors import ConnectionReset, SyncTimeout
 from informers.testing import FakeListWatch
 from pysedna.testing import FakeClient
 from tests.informers.conftest import FAST
@@ -86,6 +87,23 @@ def test_a_running_factory_lets_go_of_an_informer_that_is_stopped():
         factory.wait_for_sync(TIMEOUT)
         factory.informer(CONFIG_MAP).stop()
         assert alive(parts) == []
+
+
+@pytest.mark.parametrize("namespace", [None, "default"])
+def test_a_factory_that_has_waited_for_a_slow_list_is_freed(namespace, monkeypatch):
+    wait, calls = SharedInformer.wait_for_sync, itertools.count()
+
+    def time_out_once(informer, timeout=None, **options):
+        if next(calls) == 0:
+            raise SyncTimeout("not yet", "")
+        wait(informer, timeout, **options)
+
+    monkeypatch.setattr(SharedInformer, "wait_for_sync", time_out_once)
+    with SharedInformerFactory(FakeClient(), namespace=namespace) as factory:
+        parts = [weakref.ref(factory), *parts_of_informer(factory.informer(CONFIG_MAP))]
+        factory.wait_for_sync(TIMEOUT)
+    del factory
+    assert alive(parts) == []
 
 
 def test_a_lister_and_a_projection_can_be_read_after_their_informer_is_gone():
