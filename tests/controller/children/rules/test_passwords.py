@@ -71,6 +71,12 @@ def test_a_secret_stays_for_a_volume_that_is_no_longer_desired(app, volume):
     assert not app.get(SECRET).owner_references
 
 
+def test_a_secret_that_is_no_longer_desired_stays_for_claims_too(app):
+    for children in ([PASSWORD, database("Delete")], [DATABASE]):
+        app.reconcile(naming(children), GENERATED, STATEFUL_SET)
+    assert not app.get(SECRET).owner_references
+
+
 def test_a_new_option_lets_a_secret_go_that_had_to_stay(app):
     for secrets in (GENERATED, *2 * [Owns(SECRET, update=False, keep=False)]):
         app.reconcile(naming([PASSWORD, DATABASE]), secrets, STATEFUL_SET)
