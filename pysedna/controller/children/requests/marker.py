@@ -93,17 +93,15 @@ def delete(client: ChildClient) -> None:
 
 
 def _create(client: ChildClient) -> None:
-    owner, markers = client.owner.latest, client.resource(KIND)
+    owner, markers, key = client.owner.latest, client.resource(KIND), _key(client.owner.latest)
+    if (old := get_live(markers, key)) is not None:
+        if IS_MARKER in old.labels:
+            return
+        markers.delete(key, uid=old.uid)  # our role does not allow a patch
     reference = owner_reference(owner.obj, controller=not _has_own_revisions(owner), block_owner_deletion=False)
-    key = _key(owner)
     metadata = {"name": key.name, "namespace": key.namespace, "labels": _LABELS, "ownerReferences": [reference]}
-    body = {"metadata": metadata, "revision": 0, "data": {}}
-    try:
-        markers.create(body)
-    except AlreadyExistsError:
-        if IS_MARKER not in (old := markers.get(key)).labels:  # our role does not allow a patch
-            markers.delete(key, uid=old.uid)
-            markers.create(body)
+    with suppress(AlreadyExistsError):
+        markers.create({"metadata": metadata, "revision": 0, "data": {}})
 
 
 def _has_own_revisions(owner: Owner) -> bool:
