@@ -125,6 +125,7 @@ def pattern_of(library: str, pattern: str) -> str:
 
 @pytest.mark.parametrize("library", ["msgspec", "rust-regex", "python-re"])
 @pytest.mark.parametrize("pattern", [r"^\D", r"\W", r"[^\d]", r"[^\w-]", r"[a\S]", r"a\b", r"a\B", "a{01}"])
+@pytest.mark.needs_re2
 def test_a_pattern_that_allows_more_on_the_server_than_in_the_decoder_is_refused(library: str, pattern: str) -> None:
     with pytest.raises(TypeError, match=r"Page\.spec: the pattern has .*RE2"):
         pattern_of(library, pattern)
@@ -139,6 +140,7 @@ def test_a_pattern_that_allows_more_on_the_server_than_in_the_decoder_is_refused
         ("[a&&b]", "msgspec", "rust-regex"),
     ],
 )
+@pytest.mark.needs_re2
 def test_a_pattern_is_compared_with_the_engine_that_decodes_the_field(pattern: str, agrees: str, differs: str) -> None:
     assert pattern_of(agrees, pattern) == pattern
     with pytest.raises(TypeError, match="only for the API server"):
@@ -151,6 +153,7 @@ def test_a_pattern_that_allows_no_more_on_the_server_is_kept(pattern: str) -> No
 
 
 @pytest.mark.parametrize("pattern", [r"^\S$", r"^[^\s,]$"])
+@pytest.mark.needs_re2
 def test_the_schema_spells_out_pythons_white_space_characters(pattern: str) -> None:
     converted = pattern_of("msgspec", pattern)
     characters = map(chr, range(0x3001))  # up to the last space
@@ -202,6 +205,7 @@ class Node(msgspec.Struct):
         (Node, r"Node\.next: Node refers to itself"),
     ],
 )
+@pytest.mark.needs_re2
 def test_a_type_without_a_structural_schema_is_refused_with_the_field(type_: type, message: str) -> None:
     with pytest.raises(TypeError, match=message):
         crd(type_, "example.com/v1")

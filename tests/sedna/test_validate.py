@@ -124,6 +124,7 @@ def found(text: str) -> list[tuple[int, str]]:
         (JOB, "kind: List\napiVersion: v1\nitems:\n- kind: Pod", 4, "Pod: apiVersion: Required value"),
     ],
 )
+@pytest.mark.needs_re2
 def test_a_mistake_is_reported_with_its_line_field_and_rule(old: str, new: str, line: int, says: str) -> None:
     assert old in JOB
     mistakes = found(JOB.replace(old, new))
@@ -149,6 +150,7 @@ def test_samples_examples_and_deployments_are_valid(tmp_path: Path) -> None:
     assert (result.exit_code, result.stdout) == (0, "")
 
 
+@pytest.mark.needs_re2
 def test_the_command_names_the_file_and_fails() -> None:
     result = CliRunner().invoke(cli, ["validate", "-"], input=JOB.replace("24:00", "25:00"))
     assert result.exit_code == 1

@@ -195,6 +195,7 @@ BROKEN: list[tuple[str, object, str, str, str]] = [
 ]
 
 
+@pytest.mark.needs_re2
 def test_a_value_that_breaks_a_rule_is_named_with_its_field(api: RawClient, define: Define, widget: Make) -> None:
     widgets = define(RULES)
     group = widget()["apiVersion"].partition("/")[0]
@@ -544,6 +545,7 @@ def test_a_nested_schema_with_a_value_of_the_wrong_json_type_cannot_be_decoded(
         ({"names": {"plural": "widgets"}}, "spec.names.kind"),
     ],
 )
+@pytest.mark.needs_re2
 def test_a_definition_is_refused_with_the_field_that_is_wrong(
     api: RawClient, namespace: str, change: Json, field: str
 ) -> None:

@@ -143,6 +143,7 @@ def test_good_objects_have_no_problems(schema: Json, members: Json) -> None:
         ),
     ],
 )
+@pytest.mark.needs_re2
 def test_a_schema_violation_has_the_api_servers_message(
     schema: Json, members: Json, field: str, message: str, reason: str
 ) -> None:
