@@ -115,6 +115,7 @@ def test_an_exception_is_shown_and_a_strategy_avoids_it() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.needs_cel
 def test_objects_that_break_a_rule_are_not_tried() -> None:
     v1, v2 = versions(Annotated[int, rule("self >= 0", "negative")])
     assert_round_trips(copying(v1, v2, abs), max_examples=20)

@@ -111,12 +111,11 @@ class AddingAgainLosesThePlace(QueueModel):
 
 
 class AgesTooOften(QueueModel):
-    """The longest-ready item has its turn after six others, not after seven."""
+    """The longest-ready item may have every turn, and not only every second turn."""
 
     def take(self, item: int) -> None:
         super().take(item)
-        if self._since_aged == 6:
-            self._since_aged = 7
+        self._since_aged += 1
 
 
 class NeverAges(QueueModel):
