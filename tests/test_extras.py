@@ -95,7 +95,7 @@ def test_a_command_names_its_extra(command: str, extra: str, tmp_path: Path) -> 
 
 
 def test_importing_a_missing_optional_package_in_a_controller_names_the_extra(tmp_path: Path) -> None:
-    (tmp_path / "app.py").write_text("from lightkube.models.core_v1 import Pod")
+    (tmp_path / "app.py").write_text("import lightkube")
     result = run_without_extras("import pysedna.cli; pysedna.cli.main()", ["crds", "app.py"], tmp_path)
     assert result.stderr.endswith(f"pip install 'pysedna[models]=={VERSION}'\n")
 
