@@ -122,7 +122,8 @@ def execute(file: str, terminal: str, *command: str) -> int:
         sys.exit("the container has ended")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     # Python would not run the handler if the signal came just before `select` began to wait. The pipe ends that wait.
-    signalled, wakeup = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+    signalled, wakeup = os.pipe()
+    os.set_blocking(wakeup, False)
     signal.set_wakeup_fd(wakeup)
     adopt()
     try:
