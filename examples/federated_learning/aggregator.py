@@ -38,7 +38,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def answer(self, *values: object) -> None:
         body = io.BytesIO()
-        np.savez(body, *values)  # type: ignore[arg-type]
+        np.savez(body, *values)  # type: ignore[arg-type, unused-ignore]
         self.send_response(200)
         self.end_headers()
         self.wfile.write(body.getvalue())
