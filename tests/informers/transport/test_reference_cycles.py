@@ -20,6 +20,7 @@ FAILURES = {
 }
 
 
+@pytest.mark.own_process  # it sees the parsers of all threads, and a cluster of earlier tests may still run
 @pytest.mark.parametrize("failure", FAILURES)
 def test_a_failed_request_keeps_nothing_alive(failure, serve, server_tls, certificates, kubeconfig, monkeypatch):
     used = weakref.WeakSet()
