@@ -50,6 +50,7 @@ class History:
         world, user, network = self._world, self._user, self._network
         kept: set[str] = set()
         with world.recording(), ExitStack() as stack:
+            world.discover_kinds()
             world.create_namespaces()
             stack.callback(user.sweep)
             witness = stack.enter_context(closing(Witness(world)))

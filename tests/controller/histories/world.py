@@ -48,6 +48,12 @@ class World(Journal):
         """Return the objects of this history, in both namespaces."""
         return [obj for kind in kinds for obj in self.client.resource(kind).iterate(label_selector=self.selector)]
 
+    def discover_kinds(self) -> None:
+        """Call this before a replica starts. When a term ends, each client of this process gives up its discovery."""
+        self.apps.info()
+        for kind in (*self.child_kinds, JOB, ("v1", "Event")):
+            self.client.resource(kind).info()
+
     def create_namespaces(self) -> None:
         for name in (self.near, self.far):
             self.client.resource("v1", "Namespace").create({"metadata": {"name": name}})
