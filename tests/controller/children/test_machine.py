@@ -114,7 +114,7 @@ class Cluster(RuleBasedStateMachine):
         self.endings: dict[str, str] = {}  # how each App was deleted, by uid
         self.excused: set[str] = set()  # Apps whose edited children have passed to another one
         self.doubtful: set[str] = set()  # Apps of which an operator cannot know whether their deletion cascades
-        self.late: set[str] = set()  # children that a stale cache has led a program to create after their App was gone
+        self.late: set[str] = set()  # children that a stale cache has led a program to create after their App's deletion
         self.saved: list[tuple[Json, Origin | None]] = []
         self.restoring: list[Callable[[], None]] = []
         self.actor: Program | str = "user"
@@ -325,7 +325,7 @@ class Cluster(RuleBasedStateMachine):
         if origin and origin.edited and origin.owner != uid_of(app):
             self.excused.add(origin.owner)
         self.origins[uid_of(new)] = Origin(uid_of(app), program.name, parts[0], key_of(new))
-        if old is None and uid_of(app) not in self.objects:
+        if old is None and uid_of(app) in self.endings:
             self.late.add(uid_of(new))
         if parts == ["password"] and old:
             self.expect(old["data"] == new["data"], new, "is create-only, but was changed")
