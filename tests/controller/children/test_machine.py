@@ -114,7 +114,7 @@ class Cluster(RuleBasedStateMachine):
         self.endings: dict[str, str] = {}  # how each App was deleted, by uid
         self.excused: set[str] = set()  # Apps whose edited children have passed to another one
         self.doubtful: set[str] = set()  # Apps of which an operator cannot know whether their deletion cascades
-        self.late: set[str] = set()  # children that a stale cache has led a program to create after their App's deletion
+        self.late: set[str] = set()  # children that a stale cache has led a program to create for a deleted App
         self.saved: list[tuple[Json, Origin | None]] = []
         self.restoring: list[Callable[[], None]] = []
         self.actor: Program | str = "user"
