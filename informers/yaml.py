@@ -20,7 +20,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 import yaml
@@ -64,6 +64,13 @@ Without a limit, a few nested aliases could exhaust the memory.
 """
 
 
+class _Options(NamedTuple):
+    """Lines take memory for each level of each value, so they are recorded only on request. `strict` needs them."""
+
+    has_lines: bool = False
+    strict: bool = False
+
+
 @dataclass(frozen=True, slots=True)
 class Document:
     """A YAML document with the line numbers of its fields, for use in error messages."""
@@ -90,7 +97,7 @@ def load(text: str | bytes) -> Any:
     :param text: YAML or JSON
     :raises YAMLError: the text is invalid
     """
-    return next((document.value for document in load_documents(text)), None)
+    return next((document.value for document in _documents(text, _Options())), None)
 
 
 @checked
@@ -100,7 +107,7 @@ def load_all(text: str | bytes) -> list[Any]:
     :param text: YAML or JSON. Bytes are UTF-8, or UTF-16 with a byte order mark.
     :raises YAMLError: if the text is malformed or cannot be converted to JSON.
     """
-    return [document.value for document in load_documents(text)]
+    return [document.value for document in _documents(text, _Options())]
 
 
 def load_documents(text: str | bytes, *, strict: bool = False) -> Iterator[Document]:
@@ -110,15 +117,19 @@ def load_documents(text: str | bytes, *, strict: bool = False) -> Iterator[Docum
     :param strict: reject a key that occurs twice in a mapping. Otherwise the last value wins, as in kubectl.
     :raises YAMLError: the text is invalid
     """
+    return _documents(text, _Options(has_lines=True, strict=strict))
+
+
+def _documents(text: str | bytes, options: _Options) -> Iterator[Document]:
     try:
         value = msgspec.json.Decoder(float_hook=_resolve).decode(text)
     except (msgspec.DecodeError, UnicodeError, RecursionError):
         value = None
     if value is not None:
-        yield Document(value, _json_lines(text if isinstance(text, str) else text.decode(), strict))
+        yield Document(value, _json_lines(text, options) if options.has_lines else {(): 1})
         return
     try:
-        yield from _Reader(yaml.parse(text, _LOADER), strict).documents()
+        yield from _Reader(yaml.parse(text, _LOADER), options).documents()
     except yaml.MarkedYAMLError as error:
         line = error.problem_mark.line + 1 if error.problem_mark else 1
         raise YAMLError(error.problem or "syntax error", line) from None
@@ -208,15 +219,16 @@ def _items(document: Document) -> list[Document]:
     return items
 
 
-def _json_lines(text: str, strict: bool) -> Mapping[FieldPath, int]:
+def _json_lines(text: str | bytes, options: _Options) -> Mapping[FieldPath, int]:
     """Return the line numbers of the fields in valid JSON, which only the YAML parser can tell.
 
     Some JSON is not valid YAML 1.1, for example a string with an emoji that is escaped as a surrogate pair. All fields
     of such a document are reported on its first line.
     """
+    text = text if isinstance(text, str) else text.decode()
     escaped = _YAML_LINE_BREAK.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
     try:
-        return next(_Reader(yaml.parse(escaped, _LOADER), strict).documents()).lines
+        return next(_Reader(yaml.parse(escaped, _LOADER), options).documents()).lines
     except yaml.YAMLError:
         return {(): 1}
 
@@ -224,9 +236,9 @@ def _json_lines(text: str, strict: bool) -> Mapping[FieldPath, int]:
 class _Reader:
     """Builds documents from the events of the parser."""
 
-    def __init__(self, events: Iterator[Any], strict: bool) -> None:
+    def __init__(self, events: Iterator[Any], options: _Options) -> None:
         self._events = events
-        self._strict = strict
+        self._has_lines, self._strict = options
         self._anchors: dict[str, Any] = {}
         self._lines: dict[FieldPath, int] = {}
         self._aliased = 0
@@ -258,8 +270,7 @@ class _Reader:
     def _read_sequence(self, path: FieldPath, depth: int) -> list[Any]:
         items: list[Any] = []
         while not isinstance(event := next(self._events), yaml.SequenceEndEvent):
-            self._lines[*path, len(items)] = _line(event)
-            items.append(self._read(event, (*path, len(items)), depth))
+            items.append(self._read(event, self._enter(path, len(items), event), depth))
         return items
 
     def _read_mapping(self, path: FieldPath, depth: int) -> dict[str, Any]:
@@ -268,8 +279,7 @@ class _Reader:
             key = _format_key(self._read(event, path, depth), _line(event))
             if self._strict and (*path, key) in self._lines:
                 raise YAMLError(f'found duplicate key "{key}"', _line(event))
-            self._lines[*path, key] = _line(event)
-            value = self._read(next(self._events), (*path, key), depth)
+            value = self._read(next(self._events), self._enter(path, key, event), depth)
             if key == "<<" and isinstance(event, yaml.ScalarEvent) and not event.style:
                 # The merge key "<<" copies fields from another mapping. As in kubectl, the copied fields override the
                 # fields that precede the merge key. This differs from the YAML specification.
@@ -280,6 +290,13 @@ class _Reader:
             else:
                 fields[key] = value
         return fields
+
+    def _enter(self, parent: FieldPath, key: str | int, event: Any) -> FieldPath:
+        """Record the line of a field if lines are wanted, and return the path for the field's content."""
+        if not self._has_lines:
+            return parent
+        self._lines[path := (*parent, key)] = _line(event)
+        return path
 
     def _copy(self, value: Any, depth: int, line: int) -> Any:
         self._aliased += 1 + (len(value) if isinstance(value, str) else 0)

@@ -7,6 +7,7 @@ import json
 import shutil
 import subprocess
 import traceback
+import tracemalloc
 from typing import Any
 
 import pytest
@@ -151,3 +152,13 @@ def test_nesting_is_limited(opening: str) -> None:
 def test_values_that_json_cannot_represent_are_not_written(value: object) -> None:
     with pytest.raises((TypeError, ValueError), match="expected a"):
         yaml.dump({"field": value})
+
+
+def test_deep_nesting_takes_no_more_memory_than_its_values():
+    text = "a: " + "[" * 240 + "1," * 5000 + "1" + "]" * 240
+    tracemalloc.start()
+    try:
+        yaml.load(text)
+        assert tracemalloc.get_traced_memory()[1] < 1 << 20
+    finally:
+        tracemalloc.stop()
