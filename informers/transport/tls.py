@@ -11,10 +11,11 @@ import re
 import ssl
 import tempfile
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
-from typing import Self
+from functools import lru_cache
+from typing import NamedTuple, Self
 
 from urllib3.util.ssl_ import create_urllib3_context
 
@@ -27,6 +28,14 @@ _GO_CIPHERS = "@SECLEVEL=1:ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES"
 
 OpenSSL's security level 1 allows RSA keys of 1,024 bits or more, as Go does.
 """
+
+
+class TlsOptions(NamedTuple):
+    """Whether to check the server's certificate and the name in it, and which protocols to offer."""
+
+    verify: bool = True
+    check_hostname: bool = True
+    protocols: tuple[str, ...] = ("http/1.1",)
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -46,10 +55,20 @@ class Certificates:
         """Create an instance from the contents of PEM files. Comments in the files may have any encoding."""
         return cls(None if authority is None else authority.decode("ascii", "ignore"), client, key)
 
-    def context(self, *, verify: bool) -> ssl.SSLContext:
-        """Create a context for all connections to one server. Raises ConfigError if a certificate is invalid."""
-        context = create_urllib3_context(cert_reqs=ssl.CERT_REQUIRED if verify else ssl.CERT_NONE)
-        context.set_alpn_protocols(["http/1.1"])
+    def context(self, options: TlsOptions) -> ssl.SSLContext:
+        """Return a context for connections, which must not be changed. Raises ConfigError if a certificate is invalid.
+
+        The system's authorities take about a megabyte in each context, and loading them takes longer than many
+        handshakes. So clients that need nothing else share their contexts, for as long as those files do not change.
+        """
+        if self == Certificates() and (version := _system_version()):
+            return _shared_context(options, version)
+        return self._new_context(options)
+
+    def _new_context(self, options: TlsOptions) -> ssl.SSLContext:
+        context = create_urllib3_context(cert_reqs=ssl.CERT_REQUIRED if options.verify else ssl.CERT_NONE)
+        context.check_hostname = options.verify and options.check_hostname
+        context.set_alpn_protocols(options.protocols)
         # Python's default verification flags differ between versions, so set them to match Go's behaviour. Turn off
         # strict mode, because the certificates of older clusters lack extensions that RFC 5280 requires. Allow partial
         # chains, so that the configured certificate authority does not have to be a root certificate.
@@ -63,7 +82,7 @@ class Certificates:
             self._load_client(context, self.client)
         return context
 
-    def fallback_contexts(self) -> list[ssl.SSLContext]:
+    def fallback_contexts(self, options: TlsOptions) -> list[ssl.SSLContext]:
         """Create a separate context for each certificate authority that has the same subject as another authority.
 
         During a CA rotation, a CA bundle contains several authorities with the same subject. If the certificates have
@@ -71,14 +90,15 @@ class Certificates:
         tries only the first authority, whereas Go tries all of them. To match Go, the class `Dialer` tries to connect
         with each of the returned contexts in turn.
         """
-        if self.authority is None:
+        is_single = isinstance(self.authority, str) and len(_PEM_CERTIFICATE.findall(self.authority)) == 1
+        if self.authority is None or is_single or not options.verify:
             return []
         bundle = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         _load_authority(bundle, self.authority)
         names = [str(authority["subject"]) for authority in bundle.get_ca_certs()]
         counts = Counter(names)
         return [
-            replace(self, authority=authority).context(verify=True)
+            replace(self, authority=authority).context(options)
             for name, authority in zip(names, bundle.get_ca_certs(binary_form=True), strict=True)
             if counts[name] > 1
         ]
@@ -91,6 +111,18 @@ class Certificates:
                 why = f" ({error.reason})" if error.reason else ""
                 message = f"client-certificate, client-key: expected a certificate and its key in PEM{why}"
                 raise ConfigError(message) from error
+
+
+@lru_cache(maxsize=8)
+def _shared_context(options: TlsOptions, version: Hashable) -> ssl.SSLContext:
+    return Certificates()._new_context(options)
+
+
+def _system_version() -> Hashable:
+    """Return a value that changes with the files of the system's authorities. Without such files, it is empty."""
+    paths = ssl.get_default_verify_paths()
+    found = [(path, os.stat(path)) for path in (paths.cafile, paths.capath) if path]
+    return tuple((path, status.st_ino, status.st_size, status.st_mtime_ns) for path, status in found)
 
 
 def _load_authority(context: ssl.SSLContext, authority: str | bytes) -> None:

@@ -9,7 +9,7 @@ import threading
 import pytest
 
 from informers import Client, ClientClosed, ConnectionRefused, RequestTimeout, TlsError, TransportError
-from informers.transport.tls import Certificates
+from informers.transport.tls import Certificates, TlsOptions
 
 POD = {"metadata": {"name": "a", "namespace": "ns"}}
 STORED = {"apiVersion": "v1", "kind": "Pod", "metadata": {**POD["metadata"], "uid": "u", "resourceVersion": "1"}}
@@ -24,7 +24,7 @@ def test_a_server_certificate_from_the_configured_ca_is_accepted(serve, server_t
 
 @pytest.mark.parametrize("seconds", [0.01, 30, 3600])
 def test_a_socket_timeout_is_rounded_up_only_slightly(seconds):
-    context = Certificates().context(verify=False)
+    context = Certificates().context(TlsOptions(verify=False))
     near, far = socket.socketpair()
     with far, context.wrap_socket(near, do_handshake_on_connect=False) as sock:
         for wanted in (seconds, seconds * 0.9999, seconds * 1.0015, seconds / 2, seconds):
@@ -205,3 +205,14 @@ def test_a_watch_works_through_a_proxy_and_can_be_closed(serve, serve_tls, kubec
         assert list(stream) == []
         closer.join()
     assert proxy.asked[0].method == "CONNECT"
+
+
+def test_clients_share_the_authorities_of_the_system_until_these_change(certificates, tmp_path, monkeypatch):
+    bundle = tmp_path / "bundle.crt"
+    bundle.write_bytes((certificates / "ca.crt").read_bytes())
+    monkeypatch.setenv("SSL_CERT_FILE", str(bundle))
+    first = Certificates().context(TlsOptions())
+    assert Certificates().context(TlsOptions()) is first
+    assert Certificates().context(TlsOptions(verify=False)) is not first
+    bundle.write_bytes(bundle.read_bytes() + (certificates / "other.crt").read_bytes())
+    assert len(Certificates().context(TlsOptions()).get_ca_certs()) == 2
