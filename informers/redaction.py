@@ -27,6 +27,7 @@ REDACTED = "[redacted]"
 # Secrets shorter than this are not redacted. A very short secret may also occur inside ordinary words, and a reader
 # could then guess the secret from the letters that are missing from those words.
 _SHORTEST_SECRET = 6
+_NAMED_IN_A_GROUP = 3
 _SCHEME = re.compile(r"[a-z][a-z0-9+.-]{0,30}:/+", re.IGNORECASE)
 _URL = re.compile(
     rf"""(?: \b{_SCHEME.pattern}
@@ -248,4 +249,7 @@ def describe_exception(error: BaseException) -> str:
         text = str(error)
     except Exception:  # noqa: BLE001 - `__str__` may be user code
         text = "(its message cannot be formatted)"
-    return f"{type(error).__name__}: {redact(text)}"
+    described = f"{type(error).__name__}: {redact(text)}"
+    if isinstance(error, BaseExceptionGroup):  # its own message only counts the errors
+        described += ": " + "; ".join(map(describe_exception, error.exceptions[:_NAMED_IN_A_GROUP]))
+    return described

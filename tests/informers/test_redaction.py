@@ -11,7 +11,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from informers import yaml
-from informers.redaction import brief_repr, redact, redact_secret_message, redact_url
+from informers.redaction import brief_repr, describe_exception, redact, redact_secret_message, redact_url
 
 
 @pytest.mark.parametrize(
@@ -132,3 +132,10 @@ def test_a_known_secret_is_removed_when_go_quotes_it():
 
 def test_secrets_that_overlap_are_both_removed():
     assert redact("(abcdefghi)", ["abcdef", "defghi"]) == "([redacted])"
+
+
+def test_the_description_of_a_group_names_its_first_errors():
+    group = ExceptionGroup("4 failed", [OSError(name) for name in "abcd"])
+    assert (
+        describe_exception(group) == "ExceptionGroup: 4 failed (4 sub-exceptions): OSError: a; OSError: b; OSError: c"
+    )
