@@ -451,8 +451,8 @@ class TransportError(RequestError):
         return True
 
     def __str__(self) -> str:
-        where = self._where()
-        return f"{self.message} [{where}]" if where else self.message
+        text, where = super().__str__(), self._where()
+        return f"{text} [{where}]" if where else text
 
 
 class ConnectionRefused(TransportError):
@@ -535,6 +535,9 @@ class CommandError(InformersError):
 
 class ClientClosed(InformersError):
     """The client was closed before or during the call."""
+
+    maybe_applied = False
+    """Whether the call was a write that may have taken effect."""
 
 
 class SyncError(InformersError):

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import threading
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from prometheus_client.metrics_core import Metric
 
     from informers.cache.status import InformerStatus
-    from informers.transport.transport import RequestTrace
+    from informers.transport.trace import RequestTrace
 
 __all__ = ["InformerMetricsProvider", "PrometheusEventMetrics", "PrometheusInformerMetrics", "PrometheusRequestMetrics"]
 
@@ -56,7 +56,7 @@ class PrometheusRequestMetrics:
 
         self.registry = CollectorRegistry() if registry is None else registry
         # Looking up a time series by its labels takes longer than updating it, so the lookups are cached.
-        self._series = lru_cache(maxsize=256)(self._find_series)
+        self._series = lru_cache(maxsize=4096)(self._find_series)
         self._requests = Counter(
             "rest_client_requests_total",
             "Number of HTTP requests, partitioned by status code, method, and host.",
@@ -74,17 +74,39 @@ class PrometheusRequestMetrics:
 
     def __call__(self, trace: RequestTrace) -> None:
         """Count one attempt. Called by the client."""
+        self._count(trace, None)
+
+    def _count(self, trace: RequestTrace, group: str | None) -> None:
         origin = "/".join(trace.url.split("/", 3)[:3])
-        requests, seconds, sent, received = self._series(trace.status, trace.method, origin)
+        requests, seconds, sent, received = self._series(trace.status, trace.method, origin, group)
         requests.inc()
         seconds.observe(trace.seconds)
         sent.observe(trace.sent_bytes)
         received.observe(trace.received_bytes)
 
-    def _find_series(self, status: int | None, method: str, origin: str) -> tuple[Any, ...]:
-        host = urlsplit(origin).netloc
+    def _find_series(self, status: int | None, method: str, origin: str, group: str | None) -> tuple[Any, ...]:
+        host, histograms = urlsplit(origin).netloc, (self._seconds, self._sent, self._received)
         requests = self._requests.labels("<error>" if status is None else str(status), method, host)
-        return requests, *(histogram.labels(method, host) for histogram in (self._seconds, self._sent, self._received))
+        return requests, *(histogram.labels(method, group or host) for histogram in histograms)
+
+    def for_group(self, name: str) -> Callable[[RequestTrace], None]:
+        """Return an ``on_request`` for the clients of many servers. This method is private to the library.
+
+        Each server would add about a hundred time series to the histograms, so there the servers share one `host`.
+
+        :param name: the value of that label
+        """
+        return lambda trace: self._count(trace, name)
+
+    def forget(self, hosts: Collection[str]) -> None:
+        """Remove the counters of servers that are no longer used. This method is private to the library.
+
+        :param hosts: values of the label `host`
+        """
+        samples = [sample for family in self._requests.collect() for sample in family.samples]
+        for labels in {tuple(sample.labels.values()) for sample in samples if sample.labels["host"] in hosts}:
+            self._requests.remove(*labels)
+        self._series.cache_clear()
 
 
 class PrometheusEventMetrics:

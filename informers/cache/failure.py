@@ -42,6 +42,7 @@ class FailureKind(Enum):
     SHORT = "short"  # a watch ended immediately
     SILENT = "silent"  # a watch received nothing for too long
     STALE = "stale"  # a list had no resourceVersion, although an earlier list had one
+    OVER_LIMIT = "over limit"  # a list needs more memory than it may take
     OTHER = "other"
 
     @property
@@ -52,6 +53,7 @@ class FailureKind(Enum):
             FailureKind.FORBIDDEN,
             FailureKind.NOT_FOUND,
             FailureKind.SCOPE,
+            FailureKind.OVER_LIMIT,
         )
 
     @property

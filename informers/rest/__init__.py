@@ -3,7 +3,7 @@
 The other packages of this project may import the names below. Users of the library import from `informers` instead.
 """
 
-from informers.rest.client import ClientOptions, wrap_new_clients
+from informers.rest.client import ClientOptions, request_hook, wrap_new_clients
 from informers.rest.decoder import Malformed, ObjectDecoder
 from informers.rest.repair import MAX_DEPTH, cut_below, is_deeper_than, repair_text
 from informers.rest.request import Backend, Command, Request, check_key, yaml_safe
@@ -20,6 +20,7 @@ __all__ = [
     "cut_below",
     "is_deeper_than",
     "repair_text",
+    "request_hook",
     "wrap_new_clients",
     "yaml_safe",
 ]

@@ -27,7 +27,8 @@ from informers.transport.config import EndpointSource, InClusterSource, UrlSourc
 from informers.transport.impersonation import Impersonation
 from informers.transport.kubeconfig import KubeconfigSource, KubeconfigTextSource
 from informers.transport.official import ApiClientSource
-from informers.transport.transport import RequestTrace, Transport
+from informers.transport.trace import RequestTrace
+from informers.transport.transport import Transport
 from workqueue.arguments import not_coroutine
 from workqueue.clock import validate_seconds, validate_time_limit
 
@@ -85,6 +86,7 @@ class Client:
         self._managed_fields = managed_fields
         self._cache = FieldCache()
         self._compression = Compression() if compress else None
+        self._on_request: OnRequest | None = None
 
     @classmethod
     @checked
@@ -229,7 +231,9 @@ class Client:
         backend: Backend = HttpBackend(transport)
         for wrapper in _wrappers:
             backend = wrapper(backend)
-        return cls(backend, timeout=timeout, managed_fields=managed_fields, compress=compress)
+        client = cls(backend, timeout=timeout, managed_fields=managed_fields, compress=compress)
+        client._on_request = on_request
+        return client
 
     @property
     def server(self) -> str:
@@ -423,7 +427,7 @@ class Client:
         client = Client.__new__(Client)
         client._backend = not_coroutine(wrapper(self._backend), "wrapper")
         client._timeout, client._managed_fields = self._timeout, self._managed_fields
-        client._cache, client._compression = self._cache, self._compression
+        client._cache, client._compression, client._on_request = self._cache, self._compression, self._on_request
         return client
 
     def drop_idle_connections(self) -> None:
@@ -452,6 +456,11 @@ def wrap_new_clients(wrapper: Callable[[Backend], Backend]) -> None:
     This function also affects clients that other code in the process creates. A wrapper cannot be removed again.
     """
     _wrappers.append(wrapper)
+
+
+def request_hook(client: Client) -> OnRequest | None:
+    """Return the ``on_request`` with which a client was created."""
+    return client._on_request
 
 
 def _pod_request(verb: str, pod: KeyLike, subresource: str, query: Mapping[str, str]) -> Request:

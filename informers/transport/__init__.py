@@ -4,6 +4,7 @@ The other packages of this project may import the names below. Users of the libr
 """
 
 from informers.transport.exchange import Cancellation
+from informers.transport.oversight import Oversight, overseen
 from informers.transport.urgency import urgent
 
-__all__ = ["Cancellation", "urgent"]
+__all__ = ["Cancellation", "Oversight", "overseen", "urgent"]

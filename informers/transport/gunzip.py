@@ -7,9 +7,8 @@ sending the existing objects. Such a watch consists of several complete gzip str
 
 from __future__ import annotations
 
-import io
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from zlib_ng import zlib_ng as zlib
 
@@ -61,19 +60,18 @@ class Gunzip:
         return bytes(output)
 
 
-def gunzip(pieces: Iterable[bytes]) -> bytes:
-    """Decompress a whole body, piece by piece. Raises ValueError if it is invalid, truncated, or expands too much."""
-    stream, received = Gunzip(), 0
-    with io.BytesIO() as body:  # close the buffer on errors, so that the traceback does not keep it in memory
-        for piece in pieces:
-            stream.feed(piece)
-            received += len(piece)
-            while body.write(stream.read(_PIECE)):
-                if body.tell() > (limit := max(_MAX_BYTES, _MAX_RATIO * received)):
-                    raise ValueError(
-                        f"{received} bytes of gzip data expand to more than {limit}; "
-                        "request smaller pages, or set disable-compression in the kubeconfig"
-                    )
-        if stream.incomplete:
-            raise ValueError("the gzip data is truncated")
-        return body.getvalue()
+def gunzip(pieces: Iterable[bytes]) -> Iterator[bytes]:
+    """Yield a decompressed body, piece by piece. Raises ValueError if it is invalid, truncated, or expands too much."""
+    stream, received, size = Gunzip(), 0, 0
+    for piece in pieces:
+        stream.feed(piece)
+        received += len(piece)
+        while output := stream.read(_PIECE):
+            if (size := size + len(output)) > (limit := max(_MAX_BYTES, _MAX_RATIO * received)):
+                raise ValueError(
+                    f"{received} bytes of gzip data expand to more than {limit}; "
+                    "request smaller pages, or set disable-compression in the kubeconfig"
+                )
+            yield output
+    if stream.incomplete:
+        raise ValueError("the gzip data is truncated")

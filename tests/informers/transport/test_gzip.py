@@ -8,6 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from informers import Client, MalformedResponseError
+from informers.transport import Oversight, overseen
 from informers.transport.gunzip import Gunzip
 
 GZIP = "Content-Encoding: gzip\r\n"
@@ -54,3 +55,13 @@ def test_a_compressed_watch_delivers_events_without_waiting_for_more(serve, conn
 
     with connect(serve(handle)).resource("v1", "Pod").watch() as watch:
         assert [next(watch).object.name for _ in "ab"] == ["a", "b"]
+
+
+@pytest.mark.parametrize("is_compressed", [False, True])
+def test_the_limit_of_an_overseen_response_counts_the_decompressed_bytes(serve, connect, is_compressed):
+    body, headers = (gzip.compress(bytes(5000)), "Content-Encoding: gzip\r\n") if is_compressed else (bytes(5000), "")
+    client = connect(serve(lambda connection, request: connection.answer(body, headers=headers)))
+    with overseen(Oversight(max_bytes=5000)):
+        assert client.raw("GET", "/large") == bytes(5000)
+    with overseen(Oversight(max_bytes=4999)), pytest.raises(MalformedResponseError, match="limit of 4,999 bytes"):
+        client.raw("GET", "/large")
