@@ -7,6 +7,7 @@ else when the command runs.
 import io
 import os
 import sys
+from contextlib import suppress
 
 import click
 
@@ -70,6 +71,7 @@ def main() -> None:
     """Run the command line and exit with its code: 2 for a usage error, 130 after Ctrl-C."""
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")  # as on stderr, escape what the locale cannot encode
+    _raise_limit_of_open_files()
     try:
         code = cli.main(prog_name="pysedna", standalone_mode=False)
     except click.ClickException as error:
@@ -92,6 +94,20 @@ def main() -> None:
         _discard_stdout()  # the error may have come from writing to stdout, for example on a full disk
         code = 1
     sys.exit(code)
+
+
+def _raise_limit_of_open_files() -> None:
+    """Raise the soft limit to the hard limit, as Go programs do. containerd sets a soft limit of only 1,024."""
+    if sys.platform != "win32":
+        import resource
+
+        # macOS has no hard limit, but may reject more than this. On Linux, the hard limit can be a billion, and some
+        # programs that would inherit it close every possible file when they start.
+        most = 10_240 if sys.platform == "darwin" else 1 << 20
+        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+        if 0 <= soft < (wanted := min(hard, most)):
+            with suppress(OSError, ValueError):  # a sandbox may forbid the call
+                resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
 
 
 def _discard_stdout() -> None:
