@@ -31,6 +31,9 @@ _FIRST_PROBE, _BETWEEN_PROBES = 1.0, 0.1
 # short, so we cannot tell whether a thread is still CPU-bound. After this time, we therefore restore Python's default
 # interval and measure again.
 _HOLD = 2.0
+# Each thread that waits for the GIL wakes up once per interval. With the short interval, a crowd of them, such as the
+# threads of a hub's members, would leave no CPU time for the thread that has the GIL.
+_MOST_THREADS = 200
 
 
 def _gil_wait() -> float:
@@ -70,10 +73,11 @@ class SwitchInterval:
 
         Call this method several times per second with a monotonic time. It blocks briefly while it measures.
         """
-        if self._short_until is not None and now < self._short_until:
+        is_crowded = threading.active_count() > _MOST_THREADS
+        if self._short_until is not None and now < self._short_until and not is_crowded:
             return
         self._restore()
-        if not _has_switch_interval(_DEFAULT):
+        if is_crowded or not _has_switch_interval(_DEFAULT):
             return
         if self._is_thread_computing():
             _log.debug("a thread is computing: the switch interval is %g s for the next %g s", _SHORT, _HOLD)

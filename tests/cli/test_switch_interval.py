@@ -50,6 +50,14 @@ def test_the_default_returns_when_the_computation_has_ended() -> None:
         assert sys.getswitchinterval() == expected
 
 
+def test_a_process_with_hundreds_of_threads_returns_to_the_default_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    interval = SwitchInterval(lambda: 0.005, lambda: 0.0)
+    for now, threads, expected in [(0.0, 20, SHORT), (0.1, 500, DEFAULT), (9.0, 500, DEFAULT)]:
+        monkeypatch.setattr("threading.active_count", lambda threads=threads: threads)
+        interval.adjust(now)
+        assert sys.getswitchinterval() == expected
+
+
 @pytest.mark.parametrize("already_short", [False, True])
 def test_an_interval_that_the_program_has_chosen_stays(already_short: bool) -> None:
     with SwitchInterval(lambda: 1.0, lambda: 0.0) as interval:
