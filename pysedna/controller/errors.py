@@ -67,6 +67,9 @@ class TemporaryError(ControllerError):
 class ClusterUnavailable(TemporaryError):
     """A member cluster cannot be used, see `Context.cluster`. The message names the member and the reason."""
 
+    maybe_applied = False
+    """Whether the error has interrupted a write to the member that may have taken effect."""
+
 
 class ClusterNotFound(ClusterUnavailable):
     """The Secret of a member cluster does not exist, or lacks the label. A `finalize` need not wait for this member."""
@@ -84,8 +87,11 @@ class Cancelled(ControllerError):
     """The reconcile must end, because it has timed out or is no longer needed.
 
     `timed_out` is True after a timeout. It is False if the manager is stopping, if the object has changed or has been
-    deleted, or if the manager is still connecting to a member cluster.
+    deleted, or if a member cluster is connecting or busy.
     """
+
+    maybe_applied = False
+    """Whether the error has interrupted a write to a member cluster that may have taken effect."""
 
     def __init__(self, message: str, *, timed_out: bool = False) -> None:
         super().__init__(message)

@@ -11,7 +11,7 @@ from informers import Client
 from informers.objects import Namespaces
 from informers.support import checked
 from pysedna.controller import LeaderElection, Manager
-from pysedna.controller.clusters.members import use_stand_ins
+from pysedna.controller.clusters.stand_ins import use_stand_ins
 from pysedna.controller.loop.runtime import Values
 from pysedna.testing.permissions import AccessLog
 

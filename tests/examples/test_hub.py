@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from informers import TooManyRequestsError, yaml
+from informers import Object, TooManyRequestsError, yaml
 from pysedna import TemporaryError
 from pysedna.testing import ControlPlane, FakeClient, reconcile_once, running_manager
 from pysedna.testing.control_plane.credentials import for_user
@@ -38,6 +38,8 @@ def test_the_hub_of_the_guide_passes_the_test_that_is_shown_with_it():
     for block in python_blocks((ROOT / "docs/howto/manage-other-clusters.md").read_text()):
         exec(block, shown)
     shown["test_a_config_map_is_copied"]()
+    authority = Object.from_dict(manifest(SECRET, "team/c1-ca", {"cluster.x-k8s.io/cluster-name": "c1"}))
+    assert shown["connect"](authority) is None
 
 
 def test_a_deletion_waits_for_an_unavailable_member_but_not_for_a_removed_one():

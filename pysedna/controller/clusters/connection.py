@@ -2,32 +2,38 @@
 
 from __future__ import annotations
 
+import math
+import threading
 import time
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any, cast
 
 from informers import (
+    ApiError,
     Client,
-    InformersError,
     ObjectKey,
     ReflectorConfig,
-    RequestError,
     SharedInformer,
     SharedInformerFactory,
 )
 from informers.metrics import InformerMetricsProvider
-from informers.rest import Backend
+from informers.transport import Oversight, urgent
 from pysedna.controller.clusters import health
+from pysedna.controller.clusters.gate import Gate
+from pysedna.controller.clusters.health import Reason
+from pysedna.controller.clusters.metrics import RequestCounter
+from pysedna.controller.clusters.requests import Requests, overseen_client
+from pysedna.controller.clusters.users import Users
+from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import Cache
 from pysedna.controller.loop.controller import Controller
 from pysedna.controller.loop.own_writes import OwnWrites
 from pysedna.controller.loop.watched import WatchedKinds
-from pysedna.controller.loop.watches import Watch
+from pysedna.controller.loop.watches import LOW_PRIORITY, Watch
 
-_REQUESTS = frozenset({"resolve", "resources", "call", "watch", "exec", "raw"})  # the methods of `Backend` that send
 _STOP_SECONDS = 1.0
+_PROBE_BYTES = 1 << 20
 
 
 @dataclass(frozen=True)
@@ -35,111 +41,118 @@ class Settings:
     """What the connections to all members of a manager have in common.
 
     :param watches: the kinds to cache in each member, each with the controller whose keys it queues
+    :param max_bytes: see `Manager.clusters`
     """
 
     watches: Sequence[tuple[Controller, Watch]]
+    max_bytes: int
     metrics: InformerMetricsProvider
+    request_counter: RequestCounter
     reflector_config: ReflectorConfig | None
+    gate: Gate = field(default_factory=Gate)
 
 
 class Connection:
-    """A client with its caches. `close` may be called from any thread, and the other methods from the member's thread.
+    """A client with its caches. Only one thread may probe the server and start the caches; the rest is thread-safe.
 
     :param key: the key of the member's Secret
     :param is_borrowed: whether `client` is a stand-in of a test, which must stay open
+    :param users: learns when a cache may have missed events
     """
 
-    def __init__(self, key: ObjectKey, client: Client, settings: Settings, *, is_borrowed: bool) -> None:
-        self.key, self._client, self._settings, self._is_borrowed = key, client, settings, is_borrowed
-        self.server = client.server
+    def __init__(self, key: ObjectKey, client: Client, settings: Settings, *, is_borrowed: bool, users: Users) -> None:
+        self.key, self.server, self._settings, self._is_borrowed = key, client.server, settings, is_borrowed
+        count = settings.request_counter.hook_for(client)
+        self._client = overseen_client(client, Oversight(settings.max_bytes, count))
+        self._prober = overseen_client(client, Oversight(_PROBE_BYTES, count), settings.gate)
+        self._closed, self._users = threading.Event(), users
+        self._probing_since = math.inf
+        self.requests = Requests(key, self._client, self._closed)
         self.caches: list[Cache] = []
         self.own_writes = OwnWrites(())
-        self.is_closed = False
-        self.requests: dict[object, float] = {}
-        """When each unanswered request of a reconcile was sent, in monotonic time."""
-        self._informers = SharedInformerFactory(
-            client, metrics=settings.metrics, reflector_config=settings.reflector_config, prefix=f"cluster {key}: "
+        self.informers = SharedInformerFactory(
+            overseen_client(client, Oversight(settings.max_bytes, count), settings.gate),
+            metrics=settings.metrics,
+            reflector_config=replace(settings.reflector_config or ReflectorConfig(), max_list_bytes=settings.max_bytes),
+            prefix=f"cluster {key}: ",
         )
 
-    def client(self, when_closed: type[Exception]) -> Client:
-        """Return a client for a reconcile or a task. Its errors name the member.
+    def enter(self, attempt: Attempt) -> Attempt:
+        """Return a reconcile or a task as seen in this member."""
+        client = self.requests.client(origin := attempt.origin)
+        if origin is None:
+            return attempt.elsewhere(client, self.caches, None)
+        inside = attempt.elsewhere(client, self.caches, partial(self.own_writes.record, origin.key))
+        if not self.own_writes.are_shown(origin.key):
+            for cache in self.caches:  # read from the server instead of waiting for the caches
+                inside.reader.invalidate(cache.kind, None)
+        return inside
 
-        :param when_closed: the error of a request after the connection was closed, or during which it was closed
+    def probe(self, timeout: float, *, doubts_login: bool) -> float:
+        """Return how many seconds the server takes to answer. Raise InformersError if it hangs, fails or rejects us.
+
+        An API server rejects invalid credentials on every path. But everybody may read ``/livez``, and some proxies
+        withhold it from all whom they do not know. So in doubt, the probe reads ``/api``, which needs a known user.
         """
-        return self._client.wrap(lambda backend: cast(Backend, _MemberBackend(backend, self, when_closed)))
-
-    def probe(self, timeout: float) -> float:
-        """Return how many seconds the server takes to answer. Raise InformersError if it hangs, fails or rejects us."""
-        began = time.monotonic()
+        began = self._probing_since = time.monotonic()
         try:
-            self._client.raw("GET", "/livez", timeout=timeout)
-        except InformersError as error:
-            if not health.shows_life(error):
-                raise
+            with urgent():  # keeps its own connection, and does not wait for the client's rate limit
+                if not self._shows("/livez", timeout, unless=health.WITHHELD) or doubts_login:
+                    self._shows("/api", timeout, unless=health.BUSY)
+        finally:
+            self._probing_since = math.inf
         return time.monotonic() - began
 
-    def start_caches(self) -> None:
-        """Begin to fill the caches, and to queue keys for their events."""
-        watched = WatchedKinds(self._client, self._informers, None)
+    def _shows(self, path: str, timeout: float, *, unless: Collection[int]) -> bool:
+        """Read a path. Return False if the answer has one of the statuses in `unless`, and raise any other error."""
+        try:
+            self._prober.raw("GET", path, timeout=timeout)
+        except ApiError as error:
+            if error.status not in unless:
+                raise
+            return False
+        return True
+
+    def is_probe_slow(self) -> bool:
+        """Return whether a probe is waiting for its answer longer than usual."""
+        return time.monotonic() > self._probing_since + health.SLOW_REQUEST
+
+    def add_caches(self) -> None:
+        """Create the caches, whose events queue keys. They are filled once `informers` is started."""
+        watched = WatchedKinds(self._client, self.informers, None)
         for controller, watch in self._settings.watches:
             self.caches.append(cache := watched.cache(watch))
-            controller.register([watch], cache.informer)
+            initial_keys = self._users.initial_keys(controller.queue)
+            controller.register(
+                [watch], cache.informer, initial_keys, partial(self._users.queue, self.key, LOW_PRIORITY)
+            )
         self.own_writes = OwnWrites(self.caches)
-        self._informers.start()
 
-    def is_ready(self) -> bool:
-        """Return whether the caches have synced and are watching. A user who may only list never gets that far."""
-        return all(cache.is_absent() or _is_watching(cache.informer) for cache in self.caches)
+    def unready_kind(self) -> str:
+        """Return a kind whose cache has not synced or is not watching, or "". A user who may only list has one."""
+        unready = (cache for cache in self.caches if not (cache.is_absent() or _is_watching(cache.informer)))
+        return next((cache.kind.kind for cache in unready), "")
 
-    def problem(self) -> str:
-        """Return why a cache cannot be trusted, or "" if all can."""
+    def problem(self) -> Reason | None:
+        """Return why a cache cannot be trusted, or None if all can."""
         for cache in self.caches:
-            if not cache.is_absent() and (error := health.cache_problem(cache.informer.status().sources)):
-                return f"cannot watch {cache.kind.kind}: {error}"
-        return ""
-
-    def longest_wait(self) -> float:
-        """Return for how many seconds the oldest unanswered request of a reconcile has been waiting."""
-        now = time.monotonic()
-        return now - min(self.requests.copy().values(), default=now)
+            if not cache.is_absent() and (
+                found := health.cache_problem(cache.kind.kind, cache.informer.status().sources)
+            ):
+                return found
+        return None
 
     def close(self) -> None:
         """Stop the caches and abort the requests in flight, without waiting."""
-        self.is_closed = True
-        self._informers.stop(0)
+        self._closed.set()
+        self.informers.stop(0)
         if not self._is_borrowed:
             self._client.close()
 
     def join(self) -> None:
         """Wait briefly for the threads of the caches. Call `close` first."""
-        self._informers.stop(_STOP_SECONDS)
+        self.informers.stop(_STOP_SECONDS)
 
 
 def _is_watching(informer: SharedInformer) -> bool:
     return informer.is_current() and all(source.connected_age is not None for source in informer.status().sources)
-
-
-class _MemberBackend:
-    """Records the requests in flight, names the member in their errors, and rejects them after `Connection.close`."""
-
-    def __init__(self, backend: Backend, connection: Connection, when_closed: type[Exception]) -> None:
-        self._backend, self._connection, self._when_closed = backend, connection, when_closed
-
-    def __getattr__(self, name: str) -> Any:
-        attribute = getattr(self._backend, name)
-        return partial(self._send, attribute) if name in _REQUESTS else attribute
-
-    def _send(self, method: Callable[..., object], *args: Any, **options: Any) -> object:
-        connection, request = self._connection, object()
-        connection.requests[request] = time.monotonic()
-        try:
-            if not connection.is_closed:
-                return method(*args, **options)
-        except InformersError as error:
-            if not connection.is_closed:
-                if isinstance(error, RequestError):
-                    error.cluster = str(connection.key)
-                raise
-        finally:
-            del connection.requests[request]
-        raise self._when_closed(f"cluster {connection.key}: the connection was closed")

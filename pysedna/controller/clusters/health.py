@@ -1,25 +1,51 @@
-"""When a member cluster is probed, and what the answers and its caches say about it. No I/O.
-
-A member that hangs is reported after `INTERVAL`, a probe of at most `_LONGEST_PROBE`, `PAUSE` and `CONNECT_TIMEOUT`,
-which add up to less than 30 seconds. The workers that wait for the member are released as soon as the probe has failed.
-"""
+"""When a member cluster is probed, and what the answers and its caches say about it. No I/O."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import NamedTuple
 
-from informers import ApiError, InformersError, ReflectorStatus, RequestTimeout, UnauthorizedError
+from informers import (
+    ApiError,
+    InformersError,
+    ReflectorStatus,
+    RequestError,
+    RequestTimeout,
+    TlsError,
+    UnauthorizedError,
+)
 from informers.cache import FailureKind
 
 # All in seconds.
 INTERVAL = 10.0  # between two probes
-SLOW_REQUEST = 1.0  # while a request to any member has waited for this long, all members are probed more often
-HURRIED_INTERVAL = 2.0
+HURRIED_INTERVAL = 2.0  # between two probes while a request is slow
 PAUSE = 1.0  # between a failed probe and the new connection
 CONNECT_TIMEOUT = 10.0  # for the first probe of a connection
-RETRY = 5.0  # between two connections that fail
+PATIENCE = 25.0  # after this long without a working connection, a member is unavailable, whatever it is waiting for
+RETRY = 5.0  # at least, between two connections that fail
+HELD = 0.5  # a worker that has waited this long for a member is replaced
+SLOW_REQUEST = 1.0
 _SHORTEST_PROBE, _LONGEST_PROBE = 4.0, 7.0
 _STALE = 10.0  # a watch may fail for this long, for example while an API server restarts
+_LONGEST_RETRY = 25.0
+
+# The statuses that say nothing about the health of a server. It may shed any request, an administrator may forbid
+# ``/livez``, and a proxy may not forward that path.
+BUSY, WITHHELD = (429,), (403, 404, 429)
+
+
+class Reason(NamedTuple):
+    """Why a member is unavailable.
+
+    A new reason reconciles all objects of the member, and a gateway may word each of its errors differently. So `text`
+    is replaced only when `cause` changes, which says what somebody would have to repair.
+    """
+
+    cause: str
+    text: str
+
+
+NO_ANSWER = Reason("server", "the API server does not answer")
 
 
 def probe_timeout(first_probe: float) -> float:
@@ -30,32 +56,44 @@ def probe_timeout(first_probe: float) -> float:
     return min(max(2 * first_probe, _SHORTEST_PROBE), _LONGEST_PROBE)
 
 
-def shows_life(error: InformersError) -> bool:
-    """Return whether a probe that has raised `error` still shows that the server answers and accepts our credentials.
+def retry_pause(cpu_seconds: float, failing: int) -> float:
+    """Return the seconds until the next connection, so that all failing members together take about a tenth of a core.
 
-    An administrator may forbid ``/livez``, a proxy may not forward it, and a busy server may shed the request.
+    :param cpu_seconds: what the failed attempt has cost, for example to parse a huge Secret
+    :param failing: how many members are unavailable
     """
-    return isinstance(error, ApiError) and error.status in (403, 404, 429)
+    return min(max(RETRY, 10 * cpu_seconds * failing), _LONGEST_RETRY)
 
 
-def reason_of(error: InformersError) -> str:
-    """Return why a connection has failed, in words that stay the same from try to try, as a status message should."""
+def reason_of(error: InformersError) -> Reason:
+    """Return why a connection has failed."""
     if isinstance(error, RequestTimeout):
-        return "the API server does not answer"
+        return NO_ANSWER
     if isinstance(error, UnauthorizedError):
-        return "the API server rejects the credentials (401 Unauthorized)"
+        return Reason("login", "the API server rejects the credentials (401 Unauthorized)")
     if isinstance(error, ApiError) and error.status >= 500:  # the message would list every check of /livez
-        return f"the API server is not healthy (/livez returned {error.status})"
-    return str(error)
+        return Reason("server", f"the API server is not healthy (status {error.status})")
+    if isinstance(error, ApiError):
+        return Reason("login", f"the server does not know these credentials or this cluster (status {error.status})")
+    if isinstance(error, TlsError):
+        return Reason("certificate", str(error))
+    return Reason("server" if isinstance(error, RequestError) else "connect", str(error))
 
 
-def cache_problem(sources: Iterable[ReflectorStatus]) -> str:
-    """Return the error of a list or watch that keeps a cache from being trusted, or "" if there is none.
+def cache_problem(kind: str, sources: Iterable[ReflectorStatus]) -> Reason | None:
+    """Return the failure of a list or watch that keeps the cache of `kind` from being trusted, if there is one.
 
-    A slow list is no problem, and neither is a failure that may soon end without help.
+    A failure that may soon end without help is no problem.
     """
     for source in sources:
         is_permanent = bool(source.failure) and FailureKind(source.failure).is_permanent
         if is_permanent or (source.failing_age or 0.0) > _STALE:
-            return source.last_error
-    return ""
+            cause = source.failure if is_permanent else "server"
+            return Reason(cause, f"cannot watch {kind}: {source.last_error}")
+    return None
+
+
+def has_hung(error: InformersError, seconds: float) -> bool:
+    """Return whether a request has failed for lack of an answer, either to the hub or to the member's API server."""
+    is_unanswered = isinstance(error, RequestTimeout) or (isinstance(error, ApiError) and error.status >= 500)
+    return is_unanswered and seconds >= SLOW_REQUEST

@@ -1,8 +1,9 @@
-"""`Member`: the thread that connects to one member cluster with one version of its Secret, and probes the cluster."""
+"""`Member`: connects to one member cluster with one version of its Secret, and probes the cluster."""
 
 from __future__ import annotations
 
 import logging
+import math
 import threading
 import time
 from collections.abc import Callable
@@ -12,114 +13,159 @@ from informers.redaction import redact_record
 from informers.support import describe_exception
 from pysedna.controller.clusters import health
 from pysedna.controller.clusters.connection import Connection
+from pysedna.controller.clusters.health import Reason
 from pysedna.controller.loop.seen_secrets import SECRET, SeenSecrets
 
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 _POLL_SECONDS = 0.01, 0.5  # the first and the longest time between two looks at caches that are not ready
+_CONNECT_HANGS = Reason("connect", "the function connect does not return")
 
 
 class Member:
-    """Keeps a connection until `stop` is called. The constructor starts the thread. Thread-safe.
+    """The state of a member cluster. Its owner calls `run` on a new thread whenever it is the member's turn to connect.
 
-    :param connect: returns a new connection for the Secret, without sending a request. It may call user code
-    :param on_change: called on the member's thread when the member becomes available or unavailable
+    Thread-safe.
+
+    :param connect: returns a new connection for the Secret, or None if the Secret is no member. It may call user code
+    :param on_change: called when the member becomes available or unavailable, or turns out to be no member
+    :param on_connected: called when an attempt to connect has succeeded or failed, which ends the member's turn
     """
 
-    def __init__(self, secret: Object, connect: Callable[[Object], Connection], on_change: Callable[[], None]) -> None:
-        self.secret, self._connect, self._on_change = secret, connect, on_change
-        self.state: Connection | str | None = None
+    def __init__(
+        self,
+        secret: Object,
+        connect: Callable[[Object], Connection | None],
+        *,
+        on_change: Callable[[Member], None],
+        on_connected: Callable[[Member], None],
+    ) -> None:
+        self.secret, self._connect, self._on_change, self._on_connected = secret, connect, on_change, on_connected
+        self.state: Connection | Reason | None = None
         """The connection if the member is available, the reason if it is unavailable, or None while it is pending."""
-        self._connection: Connection | None = None
+        self.connection: Connection | None = None
+        """The open connection, even if it is not ready or its caches fail."""
+        self.server = ""
+        """The address of the server, or "" until `connect` has returned a client."""
+        self._ended_at, self._cpu_seconds = math.inf, 0.0  # of the last attempt, until the next one is asked for
+        self._lock = threading.Lock()
+        self._deadline, self._waits_for = math.inf, _CONNECT_HANGS  # see `check_deadline`
         self._is_stopped = self._is_hurried = False
         self._wake = threading.Event()
-        self.thread = threading.Thread(target=self._run, name=f"cluster {secret.key}", daemon=True)
-        self.thread.start()
 
-    def longest_wait(self) -> float:
-        """See `Connection.longest_wait`."""
-        return 0.0 if (connection := self._connection) is None else connection.longest_wait()
+    def take_retry(self, now: float, failing: int) -> bool:
+        """Return True once when it is time for another turn. `failing` is the number of unavailable members."""
+        pause = health.PAUSE if self.state is None else health.retry_pause(self._cpu_seconds, failing)
+        if is_due := now >= self._ended_at + pause and not self._is_stopped:
+            self._ended_at = math.inf
+        return is_due
 
-    def hurry(self, is_hurried: bool) -> None:
-        """Probe more often, or return to the usual interval."""
-        if is_hurried != self._is_hurried:
-            self._is_hurried = is_hurried
+    def check_deadline(self, now: float) -> None:
+        """Make the member unavailable if it has been connecting for too long. Its thread may be stuck, and goes on."""
+        if now > self._deadline and not isinstance(self.state, Connection):
+            self._set_state(self._waits_for)
+
+    def hurry(self) -> None:
+        """Send the next probe sooner."""
+        if not self._is_hurried:
+            self._is_hurried = True
             self._wake.set()
 
     def stop(self) -> None:
-        """Close the connection and end the thread, without waiting. This releases the reconciles that wait for it."""
+        """Close the connection and end `run`, without waiting. This releases the reconciles that wait for it."""
         self._is_stopped = True
         self._wake.set()
-        if (connection := self._connection) is not None:
+        if (connection := self.connection) is not None:
             connection.close()
 
-    def _run(self) -> None:
-        while not self._is_stopped:
-            try:
-                self._connection = self._connect(self.secret)
-                self._follow(self._connection)
-            except Exception as error:  # noqa: BLE001 - `connect` is user code, and no member may stop the manager
-                self._give_up(self._describe(error))
-            finally:
-                self._disconnect()
-            self._sleep_until(time.monotonic() + (health.PAUSE if self.state is None else health.RETRY))
+    def run(self) -> None:
+        """Connect, and return when the connection has failed or the member is stopped."""
+        self._deadline, self._waits_for = min(self._deadline, time.monotonic() + health.PATIENCE), _CONNECT_HANGS
+        try:
+            self.connection = self._connect(self.secret)
+            if self.connection is None:
+                self._on_change(self)
+                return
+            self.server = self.connection.server
+            self._follow(self.connection)
+        except BaseException as error:  # noqa: BLE001 - `connect` is user code, which may even call `sys.exit`
+            self._give_up(self._describe(error))
+        finally:
+            self._disconnect()
+            self._on_connected(self)
+            self._ended_at, self._cpu_seconds = time.monotonic(), time.thread_time()
+
+    def skip_turn(self) -> None:
+        """Call this method if `run` cannot be started."""
+        self._ended_at = time.monotonic()
 
     def _disconnect(self) -> None:
-        if (connection := self._connection) is not None:
+        if (connection := self.connection) is not None:
             connection.close()
             connection.join()
-            self._connection = None
+            self.connection = None
 
     def _follow(self, connection: Connection) -> None:
         """Probe the server and look at the caches until the member is stopped. Raise if a probe fails."""
         if self._is_stopped:  # `stop` may have missed this connection
             return
-        timeout = health.probe_timeout(connection.probe(health.CONNECT_TIMEOUT))
-        connection.start_caches()
+        self._waits_for = health.NO_ANSWER
+        timeout = health.probe_timeout(connection.probe(health.CONNECT_TIMEOUT, doubts_login=True))
+        connection.add_caches()
+        connection.informers.start()
         probed_at, (poll, longest_poll) = time.monotonic(), _POLL_SECONDS
         while not self._is_stopped:
-            if problem := connection.problem():
-                self._set_state(problem)
-            elif connection.is_ready():
-                self._set_state(connection)
+            is_ready = self._look_at_caches(connection, probed_at)
             due = probed_at + (health.HURRIED_INTERVAL if self._is_hurried else health.INTERVAL) - time.monotonic()
             if due > 0:
-                self._wait(due if self.state is connection else min(due, poll := min(poll * 1.5, longest_poll)))
+                self._wake.wait(due if is_ready else min(due, poll := min(poll * 1.5, longest_poll)))
+                self._wake.clear()
             else:
                 connection.own_writes.prune()
-                connection.probe(timeout)
-                probed_at = time.monotonic()
+                connection.probe(timeout, doubts_login=not is_ready)
+                probed_at, self._is_hurried = time.monotonic(), False
 
-    def _give_up(self, reason: str) -> None:
+    def _look_at_caches(self, connection: Connection, probed_at: float) -> bool:
+        """Update the state, and return whether the caches are ready."""
+        if (problem := connection.problem()) is None:
+            if not (kind := connection.unready_kind()):
+                self._deadline = probed_at + health.PATIENCE
+                self._set_state(connection)
+                return True
+            self._waits_for = Reason("server", f"the list of {kind} has not ended after {health.PATIENCE:g} seconds")
+        if problem is not None or time.monotonic() > self._deadline:
+            self._set_state(problem or self._waits_for)
+        return False
+
+    def _give_up(self, reason: Reason) -> None:
         """Handle a failed connection. If the member was available, it stays pending until the next connection."""
+        self._waits_for = reason
         if isinstance(self.state, Connection) and not self._is_stopped:
-            _log.info("cluster %s: connecting again: %s", self.secret.key, reason)
+            _log.info("cluster %s: connecting again: %s", self.secret.key, reason.text)
             self.state = None
         else:
             self._set_state(reason)
 
-    def _set_state(self, state: Connection | str) -> None:
-        if self._is_stopped or state == self.state:
-            return
-        self.state = state
-        if isinstance(state, str):
-            _log.warning("cluster %s: unavailable: %s", self.secret.key, state)
+    def _set_state(self, state: Connection | Reason) -> None:
+        with self._lock:
+            old = self.state
+            if isinstance(state, Reason):
+                self._deadline = math.inf
+                if isinstance(old, Reason) and old.cause == state.cause:
+                    return
+            if self._is_stopped or state is old:
+                return
+            self.state = state
+        if isinstance(state, Reason):
+            _log.warning("cluster %s: unavailable: %s", self.secret.key, state.text)
         else:
             _log.info("cluster %s: connected to %s", self.secret.key, state.server)
-        self._on_change()
+        self._on_change(self)
+        self._on_connected(self)
 
-    def _describe(self, error: Exception) -> str:
+    def _describe(self, error: BaseException) -> Reason:
         if isinstance(error, InformersError):  # the library's own messages quote no credentials
             return health.reason_of(error)
         seen = SeenSecrets()
         seen.add(SECRET, self.secret)
-        return seen.redact(describe_exception(error))
-
-    def _sleep_until(self, moment: float) -> None:
-        while not self._is_stopped and (left := moment - time.monotonic()) > 0:
-            self._wait(left)
-
-    def _wait(self, seconds: float) -> None:
-        """Wait for at most `seconds`. `hurry` and `stop` end the wait early."""
-        self._wake.wait(seconds)
-        self._wake.clear()
+        return Reason("connect", seen.redact(describe_exception(error)))

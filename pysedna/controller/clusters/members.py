@@ -6,26 +6,29 @@ import base64
 import logging
 import threading
 import time
-from collections.abc import Callable, Mapping
-from functools import partial
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Protocol
 from weakref import WeakSet
 
 from informers import Client, ConfigError, Object, ObjectKey
-from informers.objects import as_key
 from pysedna.controller.clusters import health
 from pysedna.controller.clusters.connection import Connection, Settings
+from pysedna.controller.clusters.health import Reason
 from pysedna.controller.clusters.member import Member
+from pysedna.controller.clusters.requests import not_yet
+from pysedna.controller.clusters.turns import TICK, Turns
+from pysedna.controller.clusters.users import Users
 from pysedna.controller.errors import ClusterNotFound, ClusterUnavailable
-from pysedna.controller.loop.attempt import Attempt, Clusters, Origin
+from pysedna.controller.loop.attempt import Attempt, Origin
 from pysedna.controller.loop.caches import Cache
-from pysedna.controller.loop.result import ClusterPending
 from workqueue.clock import Deadline
 
 _log = logging.getLogger(__name__)
-_TICK = 0.25  # seconds between two checks for an election, and for requests that hang
-_TIDY_SECONDS = 10.0  # how often deleted objects are forgotten
+_SUPERVISE_SECONDS = 0.25  # between two checks for an election, for retries, and for requests that hang
+_TIDY_SECONDS = 10.0  # how often deleted objects and removed servers are forgotten
 _JOIN_SECONDS = 0.25  # how long a stop waits for the threads of all members
+
+Connect = Callable[[Object], Client | None]
 
 
 def from_secret(secret: Object) -> Client:
@@ -56,159 +59,227 @@ class Members:
     and connects anew when it is elected, because its caches may be older than the previous leader's last writes.
 
     :param secrets: the cache of the members' Secrets
-    :param connect: returns a new client for a Secret
+    :param connect: returns a new client for a Secret, or None if the Secret is no member
     """
 
     name = "clusters"
 
-    def __init__(self, secrets: Cache, connect: Callable[[Object], Client], settings: Settings, phase: Phase) -> None:
+    def __init__(self, secrets: Cache, connect: Connect, settings: Settings, phase: Phase) -> None:
         self.secrets, self._connect, self._settings, self._phase = secrets, connect, settings, phase
         self.stand_ins: Mapping[ObjectKey, Client] = {}
+        """Clients that take the place of `connect`."""
+        self.without_manager: dict[ObjectKey, Connection] = {}
+        """The connections that reconciles use if the manager does not run."""
         self._lock = threading.RLock()
         self._members: dict[ObjectKey, Member] = {}
+        self._declined: dict[ObjectKey, str] = {}  # the resourceVersions of the Secrets that are no members
+        self._turns = Turns[Member]()
+        self._users = Users(self._turns.__len__)
         self._threads = WeakSet[threading.Thread]()  # also those of the members that have been stopped
-        self._users: dict[Origin, set[ObjectKey]] = {}  # the members that each object's last reconcile has asked for
+        self._in_use: Sequence[Connection] = ()  # those that had requests in flight at the last look
         self._is_closed = self._is_leader = False
         secrets.informer.add_event_handler(on_event=lambda event: self._on_secret(event.object.key))
 
+    # For reconciles
+
     def enter(self, key: ObjectKey, attempt: Attempt) -> Attempt:
         """Return `attempt` as seen in a member, without blocking. See `Context.cluster`."""
-        if key.namespace not in (namespaces := self.secrets.informer.namespaces):
-            raise ValueError(f"secret: expected the key of a Secret in {' or '.join(namespaces)}, got {str(key)!r}")
-        if (origin := attempt.origin) is None:  # a task has no status to protect, and nothing would queue it again
-            return self._enter(key, attempt, ClusterUnavailable)
-        with self._lock:  # so that a later change of the member finds the object among its users
-            self._users[origin] = attempt.asked_for
-            attempt.asked_for.add(key)
-            if key not in attempt.members:
-                attempt.members[key] = self._enter(key, attempt, ClusterPending)
-            return attempt.members[key]
+        if not (key.namespace and self.secrets.covers(key)):
+            where = " or ".join(self.secrets.informer.namespaces) or "a namespace"
+            raise ValueError(f"secret: expected the key of a Secret in {where}, got {str(key)!r}")
+        if (origin := attempt.origin) is None:
+            return self._connection(key, None).enter(attempt)
+        if key not in attempt.members:
+            self._users.add(key, origin, attempt)
+            connection = self._connection(key, origin)
+            if _is_busy(connection, origin):
+                self._users.put_off(key, origin)
+                raise not_yet(origin, f"cluster {key}: earlier requests are still waiting")
+            attempt.members.setdefault(key, connection.enter(attempt))  # another thread of the reconcile may be faster
+        return attempt.members[key]
 
-    def _enter(self, key: ObjectKey, attempt: Attempt, when_pending: type[Exception]) -> Attempt:
+    def _connection(self, key: ObjectKey, origin: Origin | None) -> Connection:
         if not self.secrets.informer.is_current(key.namespace):
-            raise when_pending(f"cluster {key}: the Secrets are still being listed")
-        if not self.secrets.has(key):
+            raise not_yet(origin, f"cluster {key}: the Secrets are still being listed")
+        if (secret := self.secrets.peek(key)) is None:
             raise ClusterNotFound(f"cluster {key}: no Secret of this name has the label {self.secrets.label_selector}")
         if not self._phase.has_begun:
-            if key not in self.stand_ins:
+            if key not in self.without_manager:
                 raise ClusterUnavailable(f"cluster {key}: clusters= has no stand-in for this member")
-            return attempt.elsewhere(self.stand_ins[key], (), None)
-        state = member.state if (member := self._update(key, is_needed=True)) else None
-        if state is None:
-            raise when_pending(f"cluster {key}: connecting")
-        if isinstance(state, str):
-            raise ClusterUnavailable(f"cluster {key}: {state}")
-        client = state.client(when_closed=when_pending)
-        if attempt.origin is None:
-            return attempt.elsewhere(client, state.caches, None)
-        inside = attempt.elsewhere(client, state.caches, partial(state.own_writes.record, attempt.origin.key))
-        if not state.own_writes.are_shown(attempt.origin.key):
-            for cache in state.caches:  # read from the server instead of waiting for the caches
-                inside.reader.invalidate(cache.kind, None)
-        return inside
+            return self.without_manager[key]
+        if (member := self._members.get(key)) is None or member.secret is not secret or self._is_newly_elected():
+            member = self._update(key, is_needed=True)
+        if member is None and key in self._declined:
+            raise ClusterNotFound(f"cluster {key}: connect has returned None, so this Secret is no member")
+        if member is None or (state := member.state) is None:
+            raise not_yet(origin, f"cluster {key}: connecting")
+        if isinstance(state, Reason):
+            raise ClusterUnavailable(f"cluster {key}: {state.text}")
+        return state
+
+    def held(self) -> list[Origin]:
+        """See `Clusters.held`."""
+        return [
+            origin for each in self._in_use for origin in each.requests.older_than(health.HELD) if origin is not None
+        ]
 
     def availability(self) -> dict[ObjectKey, bool]:
-        """Return whether each member that this replica connects to is available."""
-        return {key: isinstance(member.state, Connection) for key, member in self._members.copy().items()}
+        """Return whether each member is available. A Secret that may still turn out to be no member is left out."""
+        known = [member for member in self._members.copy().values() if member.server or member.state is not None]
+        return {member.secret.key: isinstance(member.state, Connection) for member in known}
 
-    def run(self, stop: threading.Event) -> None:
-        """Supervise the members until `stop` is set. See `Runnable`."""
-        tidied_at, namespaces = time.monotonic(), self.secrets.informer.namespaces
-        known: object = None
-        try:
-            while not stop.wait(_TICK):
-                current = [*filter(self.secrets.informer.is_current, namespaces)]
-                if (situation := (self._phase.was_elected(), current)) != known:
-                    known = situation
-                    self._update_all(current)
-                self._release_workers()
-                if time.monotonic() > tidied_at + _TIDY_SECONDS:
-                    self._forget_deleted_users()
-                    tidied_at = time.monotonic()
-        finally:
-            self._close()
+    # Following the Secrets
 
     def _on_secret(self, key: ObjectKey) -> None:
         if not self._phase.has_begun or self._update(key) is None:
-            self._queue_users(key)
+            self._users.queue(key)
 
-    def _update_all(self, namespaces: list[str]) -> None:
+    def _update_all(self, namespaces: Iterable[str | None]) -> None:
         """Connect after an election, and queue the objects that were put off until the Secrets had been listed."""
         for namespace in namespaces:
             for secret in self.secrets.informer.lister.list(namespace=namespace):
                 self._update(secret.key)
-        with self._lock:
-            waiting = {key for asked in self._users.values() for key in asked}
-        self._queue_users(*waiting)
+        self._users.queue()
+
+    def _is_newly_elected(self) -> bool:
+        return not self._is_leader and self._phase.was_elected()
 
     def _update(self, key: ObjectKey, *, is_needed: bool = False) -> Member | None:
-        """Start, replace or stop the member of a Secret, and return the member. `is_needed` connects a standby too."""
+        """Add, replace or stop the member of a Secret, and return the member. `is_needed` connects a standby too."""
         with self._lock:
-            if not self._is_leader and self._phase.was_elected():
-                self._is_leader = True
+            if self._is_newly_elected():
                 self._stop_members()
+                self._is_leader = True
             secret = self.secrets.get(key) if self.secrets.informer.has_synced(key.namespace) else None
+            if secret is not None and self._declined.get(key) == secret.resource_version:
+                return None
+            was_known = self._declined.pop(key, None) is not None or key in self._members
             if (old := self._members.get(key)) is not None:
                 if secret is not None and (secret is old.secret or secret.get("data") == old.secret.get("data")):
+                    old.secret = secret
                     return old
-                self._members.pop(key).stop()
+                self._stop(self._members.pop(key))
                 _log.info("cluster %s: the Secret %s", key, "is gone" if secret is None else "has changed")
-            if secret is None or self._is_closed or not (self._is_leader or is_needed or old):
+            if secret is None or self._is_closed or not (self._is_leader or is_needed or was_known):
                 return None
-            on_change = partial(self._queue_users, key)
-            member = self._members[key] = Member(secret, self._new_connection, on_change)
-            self._threads.add(member.thread)
+            member = Member(secret, self._new_connection, on_change=self._on_change, on_connected=self._end_turn)
+            self._members[key] = member
+            self._begin(self._turns.ask(member))
             return member
 
-    def _new_connection(self, secret: Object) -> Connection:
+    def _new_connection(self, secret: Object) -> Connection | None:
         stand_in = self.stand_ins.get(secret.key)
-        client = self._connect(secret) if stand_in is None else stand_in
+        if (client := self._connect(secret) if stand_in is None else stand_in) is None:
+            with self._lock:
+                if (member := self._members.get(secret.key)) is not None and member.secret is secret:
+                    del self._members[secret.key]
+                    self._declined[secret.key] = secret.resource_version
+            return None
         if not isinstance(client, Client):
-            raise TypeError(f"connect must return a Client, not {type(client).__name__}")
-        return Connection(secret.key, client, self._settings, is_borrowed=stand_in is not None)
+            raise TypeError(f"connect must return a Client or None, not {type(client).__name__}")
+        return self.connection_with(secret.key, client)
 
-    def _queue_users(self, *keys: ObjectKey) -> None:
-        with self._lock:
-            users = [origin for origin, asked in self._users.items() if not asked.isdisjoint(keys)]
-        for origin in users:
-            origin.queue.add(origin.key)
+    def connection_with(self, key: ObjectKey, client: Client) -> Connection:
+        """Return a connection that has sent no request yet."""
+        return Connection(key, client, self._settings, is_borrowed=key in self.stand_ins, users=self._users)
 
-    def _release_workers(self) -> None:
-        """Free the workers whose requests wait for a member that hangs.
+    def _on_change(self, member: Member) -> None:
+        self._users.queue(member.secret.key)
 
-        Members often hang together, for example when a network is split. If only the member of the slow request were
-        probed, each released worker would run into the next member. So one slow request hurries the probes of all.
-        During a shutdown, there is no time for a probe, and the slow request is given up.
-        """
-        members = [*self._members.copy().values()]
-        slow = [member for member in members if member.longest_wait() > health.SLOW_REQUEST]
+    # Turns
+
+    def _begin(self, members: Iterable[Member]) -> None:
+        """Let the members connect whose turn has come."""
         for member in members:
-            member.hurry(bool(slow))
-        if self._phase.is_stopping():
-            for member in slow:
-                member.stop()
+            thread = threading.Thread(target=member.run, name=f"cluster {member.secret.key}", daemon=True)
+            try:
+                thread.start()
+            except RuntimeError as error:
+                _log.warning("cluster %s: cannot connect yet: %s", member.secret.key, error)
+                member.skip_turn()
+            else:
+                with self._lock:
+                    self._threads.add(thread)
 
-    def _forget_deleted_users(self) -> None:
-        """Forget the keys without an object, except for those whose reconcile has been put off."""
-        with self._lock:
-            self._users = {
-                origin: asked
-                for origin, asked in self._users.items()
-                if origin.exists(origin.key) or any(map(self._is_pending, asked))
-            }
+    def _end_turn(self, member: Member) -> None:
+        self._begin(self._turns.end(member))
+
+    def _stop(self, member: Member) -> None:
+        member.stop()
+        self._end_turn(member)
+
+    def _stop_members(self) -> None:
+        members, self._members = self._members, {}
+        for member in reversed(members.values()):  # the end of the line first, so that nobody gets a turn
+            self._stop(member)
+
+    # Supervision
+
+    def run(self, stop: threading.Event) -> None:
+        """Supervise the members until `stop` is set. See `Runnable`."""
+        informer, known = self.secrets.informer, object()
+        tidy_at = 0.0
+        try:
+            while self._give_turns(stop, _SUPERVISE_SECONDS):
+                current = [namespace for namespace in informer.namespaces or [None] if informer.is_current(namespace)]
+                if (situation := (self._phase.was_elected(), current)) != known:
+                    known = situation
+                    self._update_all(current)
+                members, now = [*self._members.copy().values()], time.monotonic()
+                self._retry(members, now)
+                self._release_workers(members)
+                if now > tidy_at:
+                    self._users.forget_deleted(self._is_pending)
+                    self._settings.request_counter.keep_only(member.server for member in members)
+                    tidy_at = now + _TIDY_SECONDS
+        finally:
+            self._close()
+
+    def _give_turns(self, stop: threading.Event, seconds: float) -> bool:
+        """For about `seconds`, end the turns that last too long. Return False if `stop` is set."""
+        until = time.monotonic() + seconds
+        while self._turns and (before := time.monotonic()) < until:
+            if stop.wait(TICK):
+                return False
+            self._begin(self._turns.tick(time.monotonic() - before))
+        return not stop.wait(until - time.monotonic())
+
+    def _retry(self, members: Sequence[Member], now: float) -> None:
+        waiting = [member for member in members if not isinstance(member.state, Connection)]
+        for member in waiting:
+            member.check_deadline(now)
+            if member.take_retry(now, len(waiting)):
+                self._begin(self._turns.ask(member))
+
+    def _release_workers(self, members: Sequence[Member]) -> None:
+        """Look after the requests that wait for a member.
+
+        A slow request hurries the probes of its member, because a failed probe aborts the request. Members often hang
+        together, for example when a network is split, and each released worker would run into the next one. So if such
+        a probe is slow too, all probes are hurried. During a shutdown, there is no time for a probe, and a slow request
+        is given up.
+        """
+        self._in_use = [each for member in members if (each := member.connection) and each.requests.older_than(0.0)]
+        slow = {each for each in self._in_use if each.requests.older_than(health.SLOW_REQUEST)}
+        all_may_hang, is_stopping = any(each.is_probe_slow() for each in slow), self._phase.is_stopping()
+        for member in members if slow else ():
+            if is_stopping and member.connection in slow:
+                member.stop()
+            elif all_may_hang or member.connection in slow:
+                member.hurry()
+        self._users.resume(self._is_still_busy)
+
+    def _is_still_busy(self, key: ObjectKey, origin: Origin) -> bool:
+        member = self._members.get(key)
+        return member is not None and (connection := member.connection) is not None and _is_busy(connection, origin)
 
     def _is_pending(self, key: ObjectKey) -> bool:
         member = self._members.get(key)
         return not self.secrets.informer.is_current(key.namespace) if member is None else member.state is None
 
-    def _stop_members(self) -> None:
-        for member in self._members.values():
-            member.stop()
-        self._members = {}
-
     def _close(self) -> None:
         with self._lock:
-            self._is_closed = True
+            self._is_closed, self._in_use = True, ()
             self._stop_members()
             threads = [*self._threads]
         deadline = Deadline(_JOIN_SECONDS)  # a lookup of a host name, or the user's `connect`, cannot be interrupted
@@ -216,16 +287,7 @@ class Members:
             thread.join(deadline.left())
 
 
-def use_stand_ins(clusters: Clusters | None, stand_ins: Mapping[str, Client] | None) -> None:
-    """Give the members of a manager test doubles, by the "namespace/name" of their Secrets.
-
-    Raises ValueError if the manager has no member clusters.
-    """
-    if not stand_ins:
-        return
-    if not isinstance(clusters, Members):
-        raise ValueError("clusters: setup does not call manager.clusters")
-    clusters.stand_ins = {as_key(key): client for key, client in stand_ins.items()}
-    namespaces = clusters.secrets.informer.namespaces
-    if strays := [key for key in clusters.stand_ins if key.namespace not in namespaces]:
-        raise ValueError(f"clusters: expected keys such as '{namespaces[0]}/{strays[0].name}', got {str(strays[0])!r}")
+def _is_busy(connection: Connection, origin: Origin) -> bool:
+    """Return whether a member holds as many workers of a controller as the controller usually has."""
+    held = connection.requests.older_than(health.HELD)
+    return len({each.key for each in held if each is not None and each.queue is origin.queue}) >= origin.workers

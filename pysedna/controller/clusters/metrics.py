@@ -1,13 +1,17 @@
-"""The Prometheus metric of member clusters. The caches of a member are reported like the manager's own."""
+"""The Prometheus metrics of member clusters. The caches of a member are reported like the manager's own."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+import threading
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from urllib.parse import urlsplit
 
 from prometheus_client import Metric
 from prometheus_client.core import GaugeMetricFamily
 
-from informers import ObjectKey
+from informers import Client, ObjectKey, RequestTrace
+from informers.metrics import PrometheusRequestMetrics
+from informers.rest import request_hook
 
 
 class ClusterCollector:
@@ -22,3 +26,36 @@ class ClusterCollector:
         for key, is_up in self._availability().items():
             up.add_metric([str(key)], is_up)
         yield up
+
+
+class RequestCounter:
+    """Counts the requests to members in the request metrics of the hub's own client, if it has any. Thread-safe."""
+
+    def __init__(self, hub: Client) -> None:
+        hook = request_hook(hub)
+        self._metrics = hook if isinstance(hook, PrometheusRequestMetrics) else None
+        self._own_host = _host(hub.server)
+        self._lock = threading.Lock()
+        self._hosts: set[str] = set()
+
+    def hook_for(self, member: Client) -> Callable[[RequestTrace], None] | None:
+        """Return the function that counts the requests of a member's client, unless the client counts them itself."""
+        if self._metrics is None or request_hook(member) is self._metrics:
+            return None
+        with self._lock:
+            self._hosts.add(_host(member.server))
+        return self._metrics.for_group("members")
+
+    def keep_only(self, servers: Iterable[str]) -> None:
+        """Remove the counters of the members that are gone, so that a changing fleet leaves nothing behind."""
+        if self._metrics is None:
+            return
+        in_use = {self._own_host, *map(_host, servers)}
+        with self._lock:
+            gone, self._hosts = self._hosts - in_use, self._hosts & in_use
+        if gone:
+            self._metrics.forget(gone)
+
+
+def _host(server: str) -> str:
+    return urlsplit(server).netloc

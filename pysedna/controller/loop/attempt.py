@@ -23,6 +23,7 @@ from informers.record import EventRecorder
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.caches import Cache, CachedReader
 from pysedna.controller.loop.guarded_backend import Guard, GuardedBackend, OnWrite, WritesInFlight
+from pysedna.controller.loop.owner_check import OwnerCheck
 from pysedna.controller.loop.request_pool import RunAll, one_by_one
 from workqueue import Clock, MonotonicClock, WorkQueue
 
@@ -47,11 +48,16 @@ class ReconcileLog(logging.LoggerAdapter[logging.Logger]):
 
 
 class Origin(NamedTuple):
-    """Where a reconcile comes from: the queue, the key, and a function that says whether the key's object is cached."""
+    """Where a reconcile comes from.
+
+    :param exists: says whether the object of a key is cached
+    :param workers: how many workers the controller has
+    """
 
     queue: WorkQueue[ObjectKey]
     key: ObjectKey
     exists: Callable[[ObjectKey], bool]
+    workers: int
 
 
 class Clusters(Protocol):
@@ -59,6 +65,9 @@ class Clusters(Protocol):
 
     def enter(self, key: ObjectKey, attempt: Attempt) -> Attempt:
         """Return `attempt` as seen in the member whose Secret has this key."""
+
+    def held(self) -> Sequence[Origin]:
+        """Return the origin of each request that a slow member keeps waiting."""
 
 
 def _no_event_loop(awaitable: Awaitable[object], attempt: Attempt) -> object:
@@ -112,6 +121,7 @@ class Attempt:
         self._writes = WritesInFlight()
         self.reader = CachedReader(self.caches, self.unguarded)
         self.seen_secrets = self.reader.seen_secrets
+        self._hub_reader: CachedReader | None = None  # set only in a member cluster
 
     @cached_property  # many reconciles need no client
     def client(self) -> Client:
@@ -128,14 +138,17 @@ class Attempt:
         return self._client_with(self._guard._replace(deadline=max(self.deadline, self.clock.now() + seconds)))
 
     def _client_with(self, guard: Guard) -> Client:
+        check = None
+        if self.clusters is not None:
+            check = OwnerCheck(self.reader, hub=self._hub_reader, members=self.members)
         return self.unguarded.wrap(
-            lambda backend: GuardedBackend(backend, guard, self._writes, self.on_write, self.reader)
+            lambda backend: GuardedBackend(backend, guard, self._writes, self.on_write, self.reader, check)
         )
 
     def elsewhere(self, client: Client, caches: Sequence[Cache], on_write: OnWrite | None) -> Attempt:
         """Return this reconcile as seen in another cluster. It has the same deadline and gate, and ends with it."""
         other = replace(self, unguarded=client, caches=caches, on_write=on_write)
-        other._writes = self._writes
+        other._writes, other._hub_reader = self._writes, self.reader
         other.seen_secrets = other.reader.seen_secrets = self.seen_secrets
         return other
 

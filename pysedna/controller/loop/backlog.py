@@ -12,9 +12,17 @@ while the operator was down.
 from __future__ import annotations
 
 import threading
+from typing import Protocol
 
 from informers import ObjectKey
 from workqueue import WorkQueue
+
+
+class InitialKeys(Protocol):
+    """Decides when the keys of initial events are queued."""
+
+    def add(self, key: ObjectKey, priority: int) -> None:
+        """Queue a key, now or later."""
 
 
 class Backlog:

@@ -32,7 +32,7 @@ from pysedna.controller.loop.metrics import ControllerMetrics
 from pysedna.controller.loop.own_writes import OwnWrites
 from pysedna.controller.loop.pace import Pace
 from pysedna.controller.loop.request_pool import RunAll
-from pysedna.controller.loop.result import Decision, Ending, Requeue, Result, decide
+from pysedna.controller.loop.result import Decision, Ending, Requeue, Result, decide, ungrouped
 from pysedna.controller.loop.resync import Resync
 from pysedna.controller.loop.runtime import Runtime
 from pysedna.controller.loop.watchdog import Watchdog
@@ -153,7 +153,7 @@ class Processor:
             if result is not None and inspect.isawaitable(result):
                 result = self._run_coroutine(result, attempt)
         except Exception as error:  # noqa: BLE001 - every failure of a reconcile is counted, logged and retried
-            return error
+            return ungrouped(error)
         finally:
             on_unsynced_read.reset(token)
         if result is None or isinstance(result, Result):
@@ -181,7 +181,7 @@ class Processor:
             ready_since=self._queue.ready_since(key),
             min_interval=self._min_interval,
             clusters=clusters,
-            origin=None if clusters is None else Origin(self._queue, key, self._caches[0].has),
+            origin=None if clusters is None else Origin(self._queue, key, self._caches[0].has, self._workers),
         )
 
     def forget_if_gone(self, key: ObjectKey) -> None:

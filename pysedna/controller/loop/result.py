@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import enum
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from informers.support import checked
@@ -45,7 +46,27 @@ class Result:
 
 
 class ClusterPending(Cancelled):
-    """The manager is connecting to a member cluster, and queues the key again when it knows the outcome."""
+    """A member cluster is connecting or busy. The manager queues the key again when that has changed."""
+
+
+def ungrouped(error: Exception) -> Exception:
+    """Return the error that an ExceptionGroup of expected errors stands for. Any other error is returned unchanged.
+
+    `asyncio.TaskGroup` and `parallelize` wrap even a single error. Of several errors, a failure counts more than an
+    interruption, and an interruption more than the wait for a member cluster.
+    """
+    errors = [*_leaves(error)]
+    if not all(isinstance(each, TemporaryError | Cancelled | NotLeading) for each in errors):
+        return error
+    return min(errors, key=lambda each: (decide(each).ending is Ending.ABANDONED, isinstance(each, ClusterPending)))
+
+
+def _leaves(error: Exception) -> Iterator[Exception]:
+    if isinstance(error, ExceptionGroup):
+        for each in error.exceptions:
+            yield from _leaves(each)
+    else:
+        yield error
 
 
 class Ending(enum.Enum):

@@ -11,7 +11,7 @@ from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.model.tracking import ChildId
 from pysedna.controller.children.rules.ending import Ending
 from pysedna.controller.context import ReconcileContext, Reconciling
-from pysedna.controller.loop.result import Result
+from pysedna.controller.loop.result import Result, ungrouped
 from pysedna.controller.reconciler.spec import Function
 from pysedna.controller.reconciler.status_session import StatusSession
 
@@ -22,9 +22,14 @@ def call_function(function: Function, children: ChildSet, session: StatusSession
     subject = session.copy_for_function()
     children.before_function()
     reconciling = Reconciling(children, ending, session.save, session.update)
-    result: object = function(subject.model, ReconcileContext(attempt, reconciling))
-    if inspect.isawaitable(result):
-        result = attempt.run_coroutine(result, attempt)
+    try:
+        result: object = function(subject.model, ReconcileContext(attempt, reconciling))
+        if inspect.isawaitable(result):
+            result = attempt.run_coroutine(result, attempt)
+    except ExceptionGroup as group:
+        if ungrouped(group) is group:
+            raise
+        raise ungrouped(group) from None
     reconciling.check_awaited()
     expect(isinstance(result, Result | None), "the return value", "a Result or None", type(result))
     if ignored := [name for name in subject.other_changes() if name not in session.shared.warned]:

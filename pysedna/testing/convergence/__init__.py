@@ -5,7 +5,8 @@ The approach follows Sieve (Sun et al., OSDI 2022). The modules of this package 
 - A *scenario* is a list of *steps*. Each step changes the cluster as a user would, or lets time pass.
 - A *run* is one execution of a scenario, with or without injected *faults*, such as a crash or a lagging cache.
 - A *reference* is a run without faults. Each run with faults is compared with the reference of the same scenario.
-- The *title* of an object is the string "Kind/namespace/name".
+- The *title* of an object is the string "Kind/namespace/name". In a member cluster of a hub, "@" and the key of the
+  member's Secret follow.
 - A *move* is one round of changes by the cluster's own controllers, such as creating the pods of a Deployment.
 - An *outside system* is a system other than the cluster that the controllers change, such as a cloud API.
 
@@ -16,8 +17,8 @@ The modules, from the highest level to the lowest:
 - The module `judge` compares a run with its reference, using the data that the modules `states` and `survey` collect
   after each step. The module `history` decides which differences are harmless because the differing field only records
   a past event.
-- The module `simulation` plays one run. The module `process` holds the controllers of that run, and the module `world`
-  holds the run's cluster. The module `outside` intercepts calls to outside systems, and the module `logged` intercepts
-  logged exceptions.
+- The module `simulation` plays one run. The module `process` holds the controllers of that run, and the modules `world`
+  and `worlds` hold the run's clusters. The module `outside` intercepts calls to outside systems, and the module
+  `logged` intercepts logged exceptions.
 - The modules `scenario` and `coverage` define the data types.
 """

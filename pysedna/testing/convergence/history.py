@@ -65,7 +65,7 @@ def without_records(
 
     return [
         (name, align(name, desired[name], content))
-        if name in desired and name != states.EXTERNAL and not name.endswith("*") and desired[name] != content
+        if name in desired and name != states.EXTERNAL and "*" not in name and desired[name] != content
         else (name, content)
         for name, content in actual.state or ()
     ]

@@ -249,7 +249,8 @@ def _has_effect(fault: Fault, run: ScenarioRun) -> bool:
     if fault.name in _DELETIONS:
         return all(line.startswith("delete ") for line in step_record.inputs)
     # A cache cannot lag if nothing of its kind changes.
-    return fault.name not in ("lag", "relist") or any(obj["kind"] == fault.target for obj in step_record.versions)
+    changed = (states.located(obj["kind"], obj.get(states.MEMBER, "")) for obj in step_record.versions)
+    return fault.name not in ("lag", "relist") or fault.target in changed
 
 
 def _generalize(reference: ScenarioRun, second: ScenarioRun) -> None:

@@ -48,8 +48,8 @@ def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> No
                 continue  # the status was never written
             elif state.state == "InProgress" or is_stalled(obj.get("status", {})):  # a Job or a pod may fail on purpose
                 step_record.unready[title] = state.message
-    step_record.stale = set(world.stale_pods())
-    step_record.blocking = {
+    step_record.stale |= set(world.stale_pods())
+    step_record.blocking |= {
         states.title(pod): workloads.is_unschedulable(pod) for pod in workloads.blocking_pods(objects)
     }
 

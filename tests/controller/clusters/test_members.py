@@ -1,150 +1,43 @@
-"""A hub with threads, whose members are fake clients behind a network that the test controls."""
+"""How a hub follows the Secrets of its members, connects to them, and notices their failures."""
 
 import asyncio
 import base64
+import itertools
+import sys
 import threading
-import weakref
-from contextlib import contextmanager
+from contextlib import suppress
+from functools import partial
 
 import pytest
-from prometheus_client import generate_latest
 
-from informers import Client, ClientClosed, ForbiddenError, ObjectKey, RequestTimeout, UnauthorizedError
-from pysedna import ClusterNotFound, ClusterUnavailable, LeaderElection, Manager, Watch
-from pysedna.controller import Cancelled, ControllerError, DuplicateName, TemporaryError
+from informers import (
+    ApiError,
+    Client,
+    ForbiddenError,
+    MalformedResponseError,
+    ObjectKey,
+)
+from pysedna import ClusterNotFound, ClusterUnavailable, LeaderElection, Watch
+from pysedna.controller import ALL_NAMESPACES, Cancelled, ControllerError, DuplicateName, TemporaryError
 from pysedna.controller.clusters import health, members
 from pysedna.testing import FakeClient, reconcile_once, running_manager
+from tests.controller.clusters.hubs import (
+    CONFIG_MAP,
+    EDGE,
+    OWNER,
+    SECRET,
+    Hub,
+    Line,
+    manifest,
+    secret,
+    with_function,
+    with_member,
+    write,
+)
 from tests.controller.diff.previewing import preview
-from tests.support.managers import LONG_LEASE, RunningManager
+from tests.support.managers import LONG_LEASE
 from tests.support.waiting import TIMEOUT, eventually
-
-CONFIG_MAP, SECRET, OWNER = ("v1", "ConfigMap"), ("v1", "Secret"), ("v1", "ServiceAccount")
-EDGE = "hub/edge"
-
-
-def manifest(kind, key, **body):
-    namespace, name = key.split("/")
-    metadata = {"namespace": namespace, "name": name, "labels": {"member": ""}}
-    return {"apiVersion": kind[0], "kind": kind[1], "metadata": metadata, **body}
-
-
-def secret(key=EDGE, text="first-version"):
-    return manifest(SECRET, key, data={"kubeconfig": base64.b64encode(text.encode()).decode()})
-
-
-class Site:
-    """A member cluster. While `hangs` contains a verb, such requests wait for their timeout or for `close`."""
-
-    def __init__(self):
-        self.client, self.hangs, self.rejects = FakeClient(), set(), False
-        self.lines, self.waiting = [], threading.Semaphore(0)
-
-    def connect(self):
-        return self.client.wrap(lambda backend: Line(self, backend))
-
-
-class Line:
-    def __init__(self, site, backend):
-        self._site, self._backend, self.closed = site, backend, threading.Event()
-        site.lines.append(weakref.ref(self))
-
-    def __getattr__(self, name):
-        return getattr(self._backend, name)
-
-    def _pass(self, verb, timeout):
-        if verb in self._site.hangs:
-            self._site.waiting.release()
-            for _ in range(int((timeout or TIMEOUT) * 100)):
-                if self.closed.wait(0.01) or verb not in self._site.hangs:
-                    break
-            else:
-                raise RequestTimeout("timed out", address="site")
-        if self.closed.is_set():
-            raise ClientClosed("closed")
-        if self._site.rejects:
-            raise UnauthorizedError("Unauthorized")
-
-    def raw(self, *args, **options):
-        self._pass("probe", options["timeout"])
-        return self._backend.raw(*args, **options)
-
-    def call(self, request, timeout):
-        self._pass(request.verb, None)
-        return self._backend.call(request, timeout)
-
-    def watch(self, request, *args, **options):
-        self._pass("watch", None)
-        return self._backend.watch(request, *args, **options)
-
-    def close(self):
-        self.closed.set()
-
-
-class Hub:
-    """Reconciles ServiceAccounts. Each one calls `act` with the member of its own name, and the outcomes are noted."""
-
-    def __init__(self, **options):
-        self.client = FakeClient(secret(), manifest(OWNER, "default/edge"))
-        self.sites, self.outcomes = {"edge": Site()}, {"edge": []}
-        self.edge, self.act = self.sites["edge"], lambda member: None
-        self.manager = Manager(self.client, name="hub", http=None, **options)
-
-    def add_site(self, name):
-        self.sites[name], self.outcomes[name] = Site(), []
-        self.client.resource(SECRET).create(secret(f"hub/{name}"))
-        self.client.resource(OWNER).create(manifest(OWNER, f"default/{name}"))
-        return self.sites[name]
-
-    def reconcile(self, key, context):
-        try:
-            self.act(context.cluster(ObjectKey("hub", key.name)))
-        except Cancelled:
-            self.outcomes[key.name].append("put off")
-            raise
-        except Exception as error:  # noqa: BLE001 - noted, and not retried, so that only the member queues the key
-            self.outcomes[key.name].append(error)
-        else:
-            self.outcomes[key.name].append("done")
-
-    @contextmanager
-    def running(self, connect=None, **options):
-        self.controller = self.manager.controller("sites", OWNER, self.reconcile, **options)
-        copies = Watch(CONFIG_MAP, lambda copy: [ObjectKey("default", copy.name)], label_selector="member")
-        self.manager.clusters(
-            namespaces="hub",
-            label_selector="member",
-            watches={self.controller: [copies]},
-            connect=connect or (lambda secret: self.sites[secret.name].connect()),
-        )
-        with RunningManager(self.manager) as running:
-            yield running
-
-    def expect(self, outcome, name="edge"):
-        """Wait until a reconcile has the outcome. Return the outcomes since the last call, except for "put off"."""
-        outcomes = self.outcomes[name]
-        eventually(lambda: any(each == outcome or type(each) is outcome for each in [*outcomes]), f"{name}: {outcome}")
-        taken = [outcomes.pop(0) for _ in range(len(outcomes))]
-        return [each for each in taken if each != "put off" or outcome == "put off"]
-
-    def metrics(self):
-        return generate_latest(self.manager.registry).decode()
-
-
-@pytest.fixture
-def hub():
-    return Hub()
-
-
-@pytest.fixture
-def hasty(monkeypatch):
-    for name in ("INTERVAL", "PAUSE", "RETRY"):
-        monkeypatch.setattr(health, name, 0.05)
-    monkeypatch.setattr(health, "CONNECT_TIMEOUT", 0.2)
-    monkeypatch.setattr(health, "probe_timeout", lambda first: 0.2)
-
-
-def write(member):
-    member.client.resource(CONFIG_MAP).apply(manifest(CONFIG_MAP, "default/edge"), field_manager="hub")
+from workqueue import parallelize
 
 
 @pytest.mark.parametrize(("fault", "reason"), [("hangs", "does not answer"), ("rejects", "rejects the credentials")])
@@ -157,6 +50,145 @@ def test_the_users_of_a_member_learn_when_it_fails_and_when_it_is_back(hub, hast
         setattr(hub.edge, fault, set())
         hub.expect("done")
         assert f'pysedna_cluster_up{{cluster="{EDGE}"}} 1.0' in hub.metrics()
+
+
+@pytest.mark.parametrize(
+    ("errors", "is_available"),
+    [
+        ({"/livez": 403}, True),
+        ({"/livez": 404}, True),
+        ({"/livez": 429, "/api": 429}, True),
+        ({"/api": 403}, False),
+        ({"/livez": 403, "/api": 403}, False),
+        ({"/livez": 404, "/api": 404}, False),
+    ],
+    ids=["forbidden livez", "no livez", "busy", "anonymous", "expired at a proxy", "removed from a proxy"],
+)
+def test_a_member_is_available_only_if_it_knows_the_credentials(hub, errors, is_available):
+    hub.edge.errors = {path: partial(ApiError, "no", status=status) for path, status in errors.items()}
+    with hub.running():
+        outcome = hub.expect("done" if is_available else ClusterUnavailable)[0]
+    assert is_available or "does not know these credentials" in str(outcome)
+
+
+def test_connect_is_called_again_when_a_proxy_no_longer_knows_the_token(hub, hasty):
+    with hub.running():
+        hub.expect("done")
+        hub.edge.errors = dict.fromkeys(["/livez", "/api"], partial(ForbiddenError, "unauthenticated"))
+        eventually(lambda: len(hub.edge.lines) > 1)
+
+
+def test_an_outage_keeps_its_reason_until_the_cause_changes(hub, hasty):
+    numbers = itertools.count()
+    hub.edge.errors = {"/livez": lambda: MalformedResponseError(f"request {next(numbers)} has failed")}
+    with hub.running():
+        eventually(lambda: len(hub.edge.lines) > 3)
+        assert {*map(str, hub.expect(ClusterUnavailable))} == {f"cluster {EDGE}: request 0 has failed"}
+        hub.edge.rejects = True
+        eventually(lambda: "rejects the credentials" in str(hub.outcomes["edge"]))
+
+
+@pytest.mark.parametrize(("fault", "reason"), [("hangs", "connect does not return"), ("exits", "SystemExit: no token")])
+def test_a_member_whose_connect_hangs_or_exits_is_unavailable_until_it_works(hub, hasty, monkeypatch, fault, reason):
+    def connect(secret):
+        if not (works.wait(TIMEOUT) if fault == "hangs" else works.is_set()):
+            sys.exit("no token")
+        return hub.edge.connect()
+
+    works = threading.Event()
+    monkeypatch.setattr(health, "PATIENCE", 0.0 if fault == "hangs" else TIMEOUT)
+    with hub.running(connect):
+        assert reason in str(hub.expect(ClusterUnavailable)[0])
+        works.set()
+        hub.expect("done")
+
+
+def test_a_list_that_does_not_end_makes_its_member_unavailable_but_goes_on(hub, monkeypatch):
+    monkeypatch.setattr(health, "PATIENCE", 0.0)
+    hub.edge.hangs = {"list"}
+    with hub.running():
+        eventually(lambda: "the list of ConfigMap has not ended" in str(hub.outcomes["edge"]))
+        hub.edge.hangs = set()
+        hub.expect("done")
+        assert len(hub.edge.lines) == 1
+
+
+def test_a_hub_follows_the_secrets_of_cluster_api():
+    def connect(secret):
+        asked.append(secret.name)
+        return FakeClient() if secret.name.endswith("-kubeconfig") else None
+
+    def reconcile(key, context):
+        with suppress(ClusterNotFound):
+            context.cluster(ObjectKey(key.namespace, "c1-ca"))
+            pytest.fail("a certificate is a member")
+        context.cluster(ObjectKey(key.namespace, "c1-kubeconfig"))
+        served.add(key.namespace)
+
+    def setup(manager):
+        manager.controller("sites", OWNER, reconcile)
+        manager.clusters(namespaces=ALL_NAMESPACES, label_selector=label, connect=connect)
+
+    asked, served, label, client = [], set(), "cluster.x-k8s.io/cluster-name", FakeClient()
+    with running_manager(setup, client) as manager:
+        for team in ("a", "b"):
+            for name in ("c1-ca", "c1-etcd", "c1-proxy", "c1-sa", "c1-md-0-x7k2p", "c1-kubeconfig"):
+                metadata = {"namespace": team, "name": name, "labels": {label: "c1"}}
+                client.resource(SECRET).create({"metadata": metadata, "type": "cluster.x-k8s.io/secret"})
+            client.resource(OWNER).create(manifest(OWNER, f"{team}/c1"))
+        eventually(lambda: served == {"a", "b"} and len(asked) == 12)
+        [family] = [each for each in manager.registry.collect() if each.name == "pysedna_cluster_up"]
+        assert {each.labels["cluster"] for each in family.samples} == {"a/c1-kubeconfig", "b/c1-kubeconfig"}
+
+
+def test_a_secret_that_was_no_member_is_asked_about_again_when_it_changes(hub):
+    with hub.running(lambda secret: hub.edge.connect() if secret.annotations else None):
+        assert "no member" in str(hub.expect(ClusterNotFound)[0])
+        hub.client.resource(SECRET).patch(EDGE, {"metadata": {"annotations": {"ready": ""}}})
+        hub.expect("done")
+
+
+def test_a_member_that_connects_queues_only_its_own_users(hub):
+    with hub.running():
+        hub.expect("done")
+        for name in ("second", "third"):
+            eventually(lambda: not hub.controller.status().active and not len(hub.controller.queue))
+            hub.outcomes["edge"].clear()
+            hub.add_site(name)
+            hub.expect("done", name)
+        assert not hub.outcomes["edge"]
+
+
+def test_an_aborted_write_says_that_it_may_have_been_applied(hub):
+    def act(member):
+        try:
+            write(member)
+        except Cancelled as error:
+            flags.append(error.maybe_applied)
+            with pytest.raises(Cancelled) as unsent:
+                write(member)
+            flags.append(unsent.value.maybe_applied)
+
+    flags, hub.act, hub.edge.hangs = [], act, {"apply"}
+    with hub.running():
+        assert hub.edge.waiting.acquire(timeout=TIMEOUT)
+        hub.client.resource(SECRET).delete(EDGE)
+        eventually(lambda: len(flags) == 2)
+    assert flags == [True, False]
+
+
+def test_a_single_reconcile_can_use_the_lister_of_a_member(hub):
+    def setup(manager):
+        controller = manager.controller("sites", OWNER, reconcile)
+        copies = Watch(CONFIG_MAP, lambda copy: [])
+        manager.clusters(namespaces="hub", label_selector="member", watches={controller: [copies]})
+
+    def reconcile(key, context):
+        seen.extend(context.cluster(EDGE).lister(CONFIG_MAP).keys())
+
+    seen = []
+    reconcile_once(setup, hub.client, "default/edge", clusters={EDGE: FakeClient(manifest(CONFIG_MAP, "default/a"))})
+    assert seen == [ObjectKey("default", "a")]
 
 
 def test_one_failed_probe_makes_no_object_fail(hub, hasty, monkeypatch):
@@ -258,7 +290,8 @@ def test_a_removed_member_differs_from_an_unavailable_one_and_leaves_no_metrics(
 
 def test_one_slow_request_frees_the_worker_from_all_members_that_hang(hub, monkeypatch):
     monkeypatch.setattr(health, "INTERVAL", 10 * TIMEOUT)
-    monkeypatch.setattr(health, "probe_timeout", lambda first: 0.2)
+    monkeypatch.setattr(health, "probe_timeout", lambda first: 2.0)
+    monkeypatch.setattr(health, "SLOW_REQUEST", 0.0)
     idle = hub.add_site("idle")
     with hub.running():
         hub.expect("done")
@@ -374,28 +407,33 @@ def test_a_standby_connects_only_for_a_controller_of_every_replica_and_anew_when
         eventually(lambda: (len(hub.edge.lines), len(unused.lines)) == (2, 1))
 
 
-def with_member(add):
+def in_threads(obj, context):
+    parallelize(2, 2, lambda piece: wait_for_a_member())
+
+
+async def in_tasks(obj, context):
+    async with asyncio.TaskGroup() as group:
+        group.create_task(asyncio.to_thread(wait_for_a_member))
+
+
+def wait_for_a_member():
+    raise Cancelled("connecting")
+
+
+@pytest.mark.parametrize("function", [in_threads, in_tasks])
+@pytest.mark.parametrize("add", ["controller", "reconciler"])
+def test_a_group_that_waits_for_a_member_is_put_off_as_a_whole(function, add):
     def setup(manager):
-        add(manager)
-        manager.clusters(namespaces="hub", label_selector="member")
+        if add == "controller":
+            manager.controller("sites", site, function)
+        else:
+            manager.reconciler(site, function, add_on=False)
 
-    return setup
-
-
-def with_function(function):
-    return with_member(lambda manager: manager.controller("sites", OWNER, lambda key, context: function(context)))
-
-
-def test_a_task_group_that_waits_for_a_member_is_put_off_as_a_whole(hub):
-    async def reconcile(key, context):
-        async def use():
-            raise Cancelled("connecting")
-
-        async with asyncio.TaskGroup() as group:
-            group.create_task(use())
-
+    site = ("example.com/v1", "Site")
+    client = FakeClient(manifest(site, "default/edge"))
     with pytest.raises(Cancelled):
-        reconcile_once(lambda manager: manager.controller("sites", OWNER, reconcile), hub.client, "default/edge")
+        reconcile_once(setup, client, "default/edge")
+    assert not client.stored(*site)[0].get("status", {}).get("conditions")
 
 
 def test_a_task_starts_again_after_its_member_was_connecting_or_got_a_new_connection(hub, monkeypatch):
@@ -435,10 +473,9 @@ def test_a_member_without_a_stand_in_is_unavailable_in_a_single_reconcile(hub):
         reconcile_once(with_function(lambda context: context.cluster(EDGE)), hub.client, "default/edge")
 
 
-@pytest.mark.parametrize("options", [{"namespaces": ""}, {"label_selector": ""}])
-def test_not_every_secret_can_be_a_member(hub, options):
+def test_not_every_secret_can_be_a_member(hub):
     with pytest.raises(ValueError, match="not every Secret"):
-        hub.manager.clusters(**{"namespaces": "hub", "label_selector": "member"} | options)
+        hub.manager.clusters(namespaces="hub", label_selector="")
 
 
 def test_a_manager_has_one_set_of_members(hub):

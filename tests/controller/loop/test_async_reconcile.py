@@ -182,7 +182,7 @@ def test_a_run_is_cancelled_when_the_lease_is_lost() -> None:
 
     attempt = Attempt(FakeClient(), clock=FakeClock(), gate=gate)
     threading.Thread(target=lambda: waiting.begun.wait(TIMEOUT) and lost.set()).start()
-    loop = EventLoop("test", threads=1)
+    loop = EventLoop("test", threads=lambda: 1)
     with pytest.raises(NotLeading):
         loop.run(waiting.reconcile(ObjectKey("", "one"), ReconcileContext(attempt)), attempt)
     assert waiting.cleaned_up.is_set()

@@ -6,7 +6,7 @@ import pytest
 
 from informers.errors import ConflictError
 from pysedna.controller import Cancelled, NotLeading, Result, TemporaryError, TerminalError
-from pysedna.controller.loop.result import Decision, Ending, Requeue, decide
+from pysedna.controller.loop.result import ClusterPending, Decision, Ending, Requeue, decide, ungrouped
 
 MATRIX = [
     ("nothing to do: failures forgotten, not back", None, Decision(Ending.SUCCESS, forget=True)),
@@ -70,3 +70,21 @@ def test_a_temporary_error_with_a_delay_is_retried_after_that_time() -> None:
     assert str(decide(TemporaryError("busy"))) == "error, next reconcile after the backoff"
     with pytest.raises(ValueError, match="delay must be at least 0"):
         TemporaryError("busy", delay=-1)
+
+
+PENDING, STOPPING, DOWN, BUG = ClusterPending("connecting"), Cancelled("stopping"), TemporaryError("down"), KeyError()
+
+
+@pytest.mark.parametrize(
+    ("errors", "expected"),
+    [
+        ([PENDING], PENDING),
+        ([ExceptionGroup("inner", [PENDING, PENDING])], PENDING),
+        ([PENDING, STOPPING], STOPPING),
+        ([PENDING, DOWN], DOWN),
+        ([PENDING, BUG], None),
+    ],
+)
+def test_a_group_of_expected_errors_counts_as_its_gravest(errors: list[Exception], expected: Exception | None) -> None:
+    group = ExceptionGroup("pieces failed", errors)
+    assert ungrouped(group) is (expected or group)

@@ -1,0 +1,200 @@
+"""A member cluster gets a bounded share of the hub's workers and memory."""
+
+import threading
+from contextlib import suppress
+from functools import partial
+from types import SimpleNamespace
+from unittest import mock
+
+import pytest
+from prometheus_client import CollectorRegistry
+
+from informers import Client, InternalError, ObjectKey, RequestTimeout, ResourceInfo
+from informers.metrics import PrometheusRequestMetrics
+from informers.rest import Request
+from pysedna import ClusterUnavailable
+from pysedna.controller.clusters import health, members
+from pysedna.controller.clusters.stalls import Stalls
+from pysedna.testing import LocalCluster, running_manager
+from tests.controller.clusters.hubs import CONFIG_MAP, EDGE, OWNER, SECRET, manifest, secret, with_function, write
+from tests.support.waiting import TIMEOUT, eventually
+
+DEAD_WEBHOOK = partial(InternalError, "failed calling webhook: context deadline exceeded")
+
+
+@pytest.fixture
+def impatient(monkeypatch):
+    """Each request counts as slow."""
+    monkeypatch.setattr(health, "HELD", 0.0)
+    monkeypatch.setattr(health, "SLOW_REQUEST", 0.0)
+
+
+def workers_of(hub):
+    return [thread for thread in threading.enumerate() if thread.name.startswith(f"{hub.controller.name}-worker")]
+
+
+def test_members_that_keep_all_workers_waiting_do_not_hold_up_another(hub, impatient):
+    slow = [hub.add_site(f"slow-{number}") for number in range(5)]
+    for site in slow:
+        site.hangs = {"apply"}
+    hub.act = write
+    with hub.running(workers=2):
+        assert all(site.waiting.acquire(timeout=TIMEOUT) for site in slow)
+        hub.outcomes["edge"].clear()
+        hub.controller.enqueue("default/edge")
+        hub.expect("done")
+        for site in slow:
+            site.hangs = set()
+
+        def has_no_spares():
+            hub.controller.enqueue("default/edge")
+            return len(workers_of(hub)) == 2
+
+        eventually(has_no_spares)
+
+
+def test_a_single_worker_gets_no_spare(hub, impatient, monkeypatch):
+    ticks = []
+    hub.act, hub.edge.hangs = write, {"apply"}
+    with hub.running():
+        assert hub.edge.waiting.acquire(timeout=TIMEOUT)
+        monkeypatch.setattr(hub.controller, "tick", lambda: ticks.append(1))
+        eventually(lambda: len(ticks) > 3)
+        assert len(workers_of(hub)) == 1
+
+
+def test_a_member_holds_no_more_workers_than_there_are_and_its_other_objects_follow(hub, impatient):
+    def reconcile(key, context):
+        seen.add(key.name)
+        write(context.cluster(EDGE))
+        done.add(key.name)
+
+    seen, done, hub.reconcile, hub.edge.hangs = set(), set(), reconcile, {"apply"}
+    hub.client.resource(OWNER).create(manifest(OWNER, "default/second"))
+    with hub.running(workers=2):
+        assert all(hub.edge.waiting.acquire(timeout=TIMEOUT) for _ in range(2))
+        for number in range(10):
+            hub.client.resource(OWNER).create(manifest(OWNER, f"default/later-{number}"))
+        eventually(lambda: len(seen) == 12)
+        assert not hub.edge.waiting.acquire(blocking=False)
+        hub.edge.hangs = set()
+        eventually(lambda: done == seen)
+
+
+def test_after_a_write_has_hung_similar_writes_fail_at_once_until_a_dry_run_passes(hub, impatient):
+    def act(member):
+        member.client.resource(CONFIG_MAP).apply(manifest(CONFIG_MAP, "webhooks/repair"), field_manager="hub")
+        write(member)
+
+    def hang():
+        attempts.release()
+        if threading.current_thread().name.endswith("dry runs"):
+            repaired.wait(TIMEOUT)
+        return DEAD_WEBHOOK()
+
+    attempts, repaired = threading.Semaphore(0), threading.Event()
+    hub.act, hub.edge.errors = act, {("apply", "default"): hang}
+    with hub.running():
+        hub.expect(InternalError)
+        assert all(attempts.acquire(timeout=TIMEOUT) for _ in ("the write", "its dry run"))
+        hub.edge.client.resource(CONFIG_MAP).delete("webhooks/repair")
+        hub.controller.enqueue("default/edge")
+        error = hub.expect(RequestTimeout)[-1]
+        assert str(error).startswith(f"cluster {EDGE}: not sent: writes of configmaps in namespace default hang")
+        assert "failed calling webhook" in str(error)
+        assert not error.maybe_applied
+        assert not attempts.acquire(blocking=False)
+        eventually(lambda: hub.edge.client.stored(*CONFIG_MAP, "webhooks/repair"))
+        hub.edge.errors = {}
+        repaired.set()
+        hub.expect("done")
+
+
+def test_a_second_namespace_that_hangs_costs_only_a_short_dry_run():
+    def call(request, timeout):
+        sent.append((request.namespace, "dryRun" in request.query, timeout))
+        if threading.current_thread().name.endswith("dry runs"):
+            closed.wait(TIMEOUT)
+        if request.namespace != "works":
+            raise RequestTimeout("timed out")
+
+    def write_to(namespace):
+        request = Request("create", ResourceInfo("v1", "ConfigMap", "configmaps"), namespace)
+        with suppress(RequestTimeout):
+            stalls.call(SimpleNamespace(call=call), None, request, 30)
+
+    sent, closed = [], threading.Event()
+    stalls = Stalls("edge", closed)
+    with mock.patch.object(health, "SLOW_REQUEST", 0.0):
+        write_to("first")
+        eventually(lambda: len(sent) == 2)
+        for namespace in ("second", "second", "works", "works"):
+            write_to(namespace)
+        assert sent[2:] == [("second", True, 1), ("works", True, 1), ("works", False, 30), ("works", False, 30)]
+    closed.set()
+
+
+@pytest.mark.parametrize("verb", ["apply", "delete"])
+def test_the_repetition_of_a_write_stores_nothing(hub, impatient, caplog, verb):
+    def fail_once():
+        hub.edge.errors, hub.act = {}, lambda member: None
+        return DEAD_WEBHOOK()
+
+    caplog.set_level("INFO")
+    hub.edge.client.resource(CONFIG_MAP).create(manifest(CONFIG_MAP, "default/old"))
+    hub.act = write if verb == "apply" else lambda member: member.client.resource(CONFIG_MAP).delete("default/old")
+    hub.edge.errors = {(verb, "default"): fail_once}
+    with hub.running():
+        eventually(lambda: "no longer hang" in caplog.text)
+    assert [each.key for each in hub.edge.client.stored(*CONFIG_MAP)] == [ObjectKey("default", "old")]
+
+
+def test_a_list_beyond_the_limit_makes_its_member_unavailable(hub):
+    for number in range(10):
+        hub.edge.client.resource(CONFIG_MAP).create(manifest(CONFIG_MAP, f"default/copy-{number}"))
+    with hub.running(max_bytes=2000):
+        reason = str(hub.expect(ClusterUnavailable)[0])
+    assert reason == f"cluster {EDGE}: cannot watch ConfigMap: the list exceeds the limit of 2,000 bytes"
+
+
+def test_the_limit_of_a_response_holds_for_any_client_that_connect_returns(hub, embedded_cluster):
+    hub.act = lambda member: member.client.raw("GET", "/apis")
+    with hub.running(lambda secret: Client.from_kubeconfig(embedded_cluster.kubeconfig), max_bytes=100):
+        eventually(lambda: "the response exceeds the limit of 100 bytes" in str(hub.outcomes["edge"]))
+
+
+def test_probes_do_not_wait_for_the_rate_limit_of_the_client(hub, hasty, monkeypatch, embedded_cluster):
+    def connect(secret):
+        clients.append(
+            Client.from_kubeconfig(embedded_cluster.kubeconfig, qps=0.001, burst=2, on_request=traces.append)
+        )
+        return clients[-1]
+
+    monkeypatch.setattr(health, "CONNECT_TIMEOUT", TIMEOUT)
+    monkeypatch.setattr(health, "probe_timeout", lambda first: TIMEOUT)
+    clients, traces = [], []
+    with hub.running(connect):
+        eventually(lambda: sum(trace.url.endswith("/livez") for trace in traces) > 5)
+    assert len(clients) == 1
+
+
+@pytest.mark.slow
+def test_the_requests_to_a_member_are_counted_until_it_is_removed(embedded_cluster, monkeypatch):
+    def hosts(name):
+        return {each.labels["host"] for family in registry.collect() for each in family.samples if each.name == name}
+
+    monkeypatch.setattr(members, "_TIDY_SECONDS", 0.0)
+    registry, member_host = CollectorRegistry(), embedded_cluster.address.partition("//")[2]
+    with (
+        LocalCluster(nodes=()) as own,
+        Client.from_kubeconfig(own.kubeconfig, on_request=PrometheusRequestMetrics(registry)) as client,
+    ):
+        own_host = own.address.partition("//")[2]
+        client.resource("v1", "Namespace").create({"metadata": {"name": "hub"}})
+        client.resource(SECRET).create(secret())
+        stand_in = Client.from_kubeconfig(embedded_cluster.kubeconfig)
+        with stand_in, running_manager(with_function(lambda context: None), client, clusters={EDGE: stand_in}):
+            eventually(lambda: hosts("rest_client_requests_total") == {own_host, member_host})
+            eventually(lambda: hosts("rest_client_request_duration_seconds_count") == {own_host, "members"})
+            client.resource(SECRET).delete(EDGE)
+            eventually(lambda: hosts("rest_client_requests_total") == {own_host})
