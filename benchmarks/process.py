@@ -94,14 +94,23 @@ class Process:
         """Return the peak of its resident memory, in MiB."""
         return int(re.findall(r"VmHWM:\s+(\d+)", Path(f"/proc/{self._process.pid}/status").read_text())[0]) / 1024
 
+    def open_files(self) -> int:
+        """Return how many files and sockets it has open."""
+        return len(os.listdir(f"/proc/{self._process.pid}/fd"))
+
+    def log(self) -> str:
+        """Return what it has written to standard error so far."""
+        file = self._log.fileno()  # `pread` leaves the position alone, which the process shares
+        return os.pread(file, os.fstat(file).st_size, 0).decode(errors="replace")
+
     def wait_until(self, condition: Callable[[], object], what: str) -> None:
         """Like `wait_until`, but raises RuntimeError with the end of the log if the process exits or is too slow."""
         try:
             wait_until(lambda: condition() or self._process.poll() is not None, what)
         except TimeoutError as error:
-            raise RuntimeError(f"{error}; the log ends with:\n{self._log_tail()}") from None
+            raise RuntimeError(f"{error}; the log ends with:\n{self.log()[-2000:]}") from None
         if self._process.returncode is not None:
-            raise RuntimeError(f"the process exited before {what}; the log ends with:\n{self._log_tail()}")
+            raise RuntimeError(f"the process exited before {what}; the log ends with:\n{self.log()[-2000:]}")
 
     def wait_until_idle(self, seconds: float = 0.3) -> None:
         """Wait until it uses less than 3% of a core for that long, so that work after its last write counts too."""
@@ -112,7 +121,3 @@ class Process:
             return self.cpu() - before < 0.03 * seconds
 
         self.wait_until(idle, "it was idle")
-
-    def _log_tail(self) -> str:
-        self._log.seek(0)
-        return self._log.read()[-2000:].decode(errors="replace")
