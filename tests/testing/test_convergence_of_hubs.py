@@ -83,6 +83,15 @@ def test_each_run_has_a_fresh_copy_of_the_member_that_the_functions_of_the_test_
     assert [each.name for each in member.stored(*CONFIG_MAP)] == ["local"]
 
 
+def test_a_leftover_that_may_be_shared_is_a_warning_as_in_the_own_cluster():
+    def share(work, context):
+        copies(context).apply(LOCAL, field_manager="hub")
+
+    setup = hub(share, None)
+    with pytest.warns(ConvergenceWarning, match="ConfigMap/default/local@hub/edge. Only finalize can delete"):
+        check(setup, FakeClient(), skip=["*"])
+
+
 def test_a_member_that_cannot_be_simulated_is_named():
     setup = hub(lambda work, context: None, None)
     with pytest.warns(ConvergenceWarning, match="these members were not checked: hub/edge"):

@@ -9,14 +9,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from informers import (
-    ApiError,
-    Client,
-    ObjectKey,
-    ReflectorConfig,
-    SharedInformer,
-    SharedInformerFactory,
-)
+from informers import ApiError, Client, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
 from informers.metrics import InformerMetricsProvider
 from informers.transport import Oversight, urgent
 from pysedna.controller.clusters import health
@@ -120,12 +113,10 @@ class Connection:
     def add_caches(self) -> None:
         """Create the caches, whose events queue keys. They are filled once `informers` is started."""
         watched = WatchedKinds(self._client, self.informers, None)
+        on_gap = partial(self._users.queue, self.key, LOW_PRIORITY)
         for controller, watch in self._settings.watches:
             self.caches.append(cache := watched.cache(watch))
-            initial_keys = self._users.initial_keys(controller.queue)
-            controller.register(
-                [watch], cache.informer, initial_keys, partial(self._users.queue, self.key, LOW_PRIORITY)
-            )
+            controller.register([watch], cache.informer, self._users.initial_keys(controller.queue), on_gap)
         self.own_writes = OwnWrites(self.caches)
 
     def unready_kind(self) -> str:
@@ -135,12 +126,9 @@ class Connection:
 
     def problem(self) -> Reason | None:
         """Return why a cache cannot be trusted, or None if all can."""
-        for cache in self.caches:
-            if not cache.is_absent() and (
-                found := health.cache_problem(cache.kind.kind, cache.informer.status().sources)
-            ):
-                return found
-        return None
+        caches = [cache for cache in self.caches if not cache.is_absent()]
+        found = (health.cache_problem(cache.kind.kind, cache.informer.status().sources) for cache in caches)
+        return next(filter(None, found), None)
 
     def close(self) -> None:
         """Stop the caches and abort the requests in flight, without waiting."""

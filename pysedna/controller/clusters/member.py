@@ -132,7 +132,7 @@ class Member:
                 self._deadline = probed_at + health.PATIENCE
                 self._set_state(connection)
                 return True
-            self._waits_for = Reason("server", f"the list of {kind} has not ended after {health.PATIENCE:g} seconds")
+            self._waits_for = Reason("list", f"the list of {kind} has not ended after {health.PATIENCE:g} seconds")
         if problem is not None or time.monotonic() > self._deadline:
             self._set_state(problem or self._waits_for)
         return False

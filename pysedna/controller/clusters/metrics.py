@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from urllib.parse import urlsplit
 
@@ -35,25 +34,24 @@ class RequestCounter:
         hook = request_hook(hub)
         self._metrics = hook if isinstance(hook, PrometheusRequestMetrics) else None
         self._own_host = _host(hub.server)
-        self._lock = threading.Lock()
-        self._hosts: set[str] = set()
+        self._hosts: set[str] = set()  # those that have counters
 
     def hook_for(self, member: Client) -> Callable[[RequestTrace], None] | None:
         """Return the function that counts the requests of a member's client, unless the client counts them itself."""
         if self._metrics is None or request_hook(member) is self._metrics:
             return None
-        with self._lock:
-            self._hosts.add(_host(member.server))
-        return self._metrics.for_group("members")
+        count, host = self._metrics.for_group("members"), _host(member.server)
+
+        def on_request(trace: RequestTrace) -> None:
+            count(trace)
+            self._hosts.add(host)
+
+        return on_request
 
     def keep_only(self, servers: Iterable[str]) -> None:
         """Remove the counters of the members that are gone, so that a changing fleet leaves nothing behind."""
-        if self._metrics is None:
-            return
-        in_use = {self._own_host, *map(_host, servers)}
-        with self._lock:
-            gone, self._hosts = self._hosts - in_use, self._hosts & in_use
-        if gone:
+        if self._metrics is not None and (gone := self._hosts.copy() - {self._own_host, *map(_host, servers)}):
+            self._hosts.difference_update(gone)
             self._metrics.forget(gone)
 
 

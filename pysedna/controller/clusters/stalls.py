@@ -20,6 +20,7 @@ from typing import NamedTuple
 from informers import InformersError, RequestError, RequestTimeout
 from informers.redaction import redact_record
 from informers.rest import Backend, Request
+from informers.support import current_terms
 from pysedna.controller.clusters import health
 from pysedna.controller.loop.attempt import Origin
 
@@ -77,6 +78,7 @@ class Stalls:
             is_known = scope in self._stalls or scope in self._passed
             if is_known or all(other.resource != scope.resource for other in self._stalls):
                 return
+        terms = current_terms().running()
         try:
             backend.call(request.as_dry_run(), _FIRST_TRY_SECONDS)
         except RequestTimeout as error:
@@ -85,6 +87,8 @@ class Stalls:
         except RequestError:
             pass  # the write itself will get this answer too
         self._passed.add(scope)
+        if terms.any_has_ended():
+            raise _not_sent(request, "this process stopped leading while the write waited")
 
     def _refuse(self, request: Request, timeout: float | None, origin: Origin | None) -> None:
         with self._lock:
@@ -93,9 +97,7 @@ class Stalls:
             stall.latest = request, timeout  # a webhook that selects only some objects must not block the others
             if origin is not None:
                 stall.refused.add(origin)
-        raise RequestTimeout(
-            f"not sent: {stall.message}", verb=request.verb, resource=request.resource, key=request.key
-        )
+        raise _not_sent(request, stall.message)
 
     def _add(self, backend: Backend, request: Request, timeout: float | None, error: RequestError) -> None:
         where = f" in namespace {request.namespace}" if request.namespace else ""
@@ -137,6 +139,10 @@ def _hangs(backend: Backend, request: Request, timeout: float | None) -> bool:
     except InformersError as error:
         return health.has_hung(error, time.monotonic() - began)
     return False
+
+
+def _not_sent(request: Request, reason: str) -> RequestTimeout:
+    return RequestTimeout(f"not sent: {reason}", verb=request.verb, resource=request.resource, key=request.key)
 
 
 def _scope(request: Request) -> _Scope:

@@ -9,7 +9,7 @@ from unittest import mock
 import pytest
 from prometheus_client import CollectorRegistry
 
-from informers import Client, InternalError, ObjectKey, RequestTimeout, ResourceInfo
+from informers import Client, InternalError, MalformedResponseError, ObjectKey, RequestTimeout, ResourceInfo
 from informers.metrics import PrometheusRequestMetrics
 from informers.rest import Request
 from pysedna import ClusterUnavailable
@@ -158,9 +158,10 @@ def test_a_list_beyond_the_limit_makes_its_member_unavailable(hub):
 
 
 def test_the_limit_of_a_response_holds_for_any_client_that_connect_returns(hub, embedded_cluster):
-    hub.act = lambda member: member.client.raw("GET", "/apis")
-    with hub.running(lambda secret: Client.from_kubeconfig(embedded_cluster.kubeconfig), max_bytes=100):
-        eventually(lambda: "the response exceeds the limit of 100 bytes" in str(hub.outcomes["edge"]))
+    large = {"metadata": {"namespace": "default", "generateName": "large-"}, "data": {"a": "x" * 100_000}}
+    hub.act = lambda member: member.client.resource(CONFIG_MAP).create(large, dry_run=True)
+    with hub.running(lambda secret: Client.from_kubeconfig(embedded_cluster.kubeconfig), max_bytes=90_000):
+        assert "the response exceeds the limit of 90,000 bytes" in str(hub.expect(MalformedResponseError)[-1])
 
 
 def test_probes_do_not_wait_for_the_rate_limit_of_the_client(hub, hasty, monkeypatch, embedded_cluster):
