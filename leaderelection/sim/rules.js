@@ -8,7 +8,10 @@ const {EFFECTS, REASONS, STATES, STYLE, shown} = JSON.parse(document.getElementB
 
 // -- simulation.py ----------------------------------------------------------------------------------------------------
 
-/** Simulate the candidates for `end` seconds. Clock readings are compared as integers, to avoid rounding errors. */
+/**
+ * Simulate the candidates for `end` seconds.
+ * To avoid rounding errors, clock readings are integers: a clock with the rate 3/2 counts half seconds, three per tick.
+ */
 function simulate(settings, end) {
   const {lease, renew, retry, rates, faults} = settings;
   const names = rates.map((_, index) => `c${index + 1}`), log = [];
@@ -16,7 +19,9 @@ function simulate(settings, end) {
   let now = 0, holder = "", version = 0;
 
   const note = (candidate, what, why = "", when = now) => log.push([candidate.name, when, what, why]);
-  const passed = (candidate, since, duration) => (now - since) * candidate.rate[0] >= duration * candidate.rate[1];
+  const clock = (candidate, tick = now) => BigInt(tick) * BigInt(candidate.rate[0]);
+  const after = (candidate, reading, seconds) => reading + BigInt(seconds) * BigInt(candidate.rate[1]);
+  const passed = (candidate, reading, seconds) => clock(candidate) >= after(candidate, reading, seconds);
   const hit = (kind, {name}) => faults.some(fault => fault.kind === kind && fault.name === name
     && now >= fault.start + (kind === "cut") && now < (fault.end ?? Infinity));
 
@@ -39,19 +44,34 @@ function simulate(settings, end) {
     }
   }
 
+  function renewBetweenTicks(candidate) {
+    if (candidate.cut || candidate.activeAt !== now - 1 || !renewsInTime(settings)) return;
+    while (candidate.leads && passed(candidate, candidate.renewed, renew)) {
+      candidate.tried = after(candidate, candidate.tried, retry);
+      renewLease(candidate);
+    }
+  }
+
   function elect(candidate) {
     if (candidate.leads && passed(candidate, candidate.renewed, renew)) {
       stop(candidate, `the lease was not renewed within ${renew} s`);
     }
     if (candidate.cut) return;
+    candidate.activeAt = now;
     const due = candidate.tried === undefined || passed(candidate, candidate.tried, retry);
-    if (due) candidate.tried = now;
+    if (due) candidate.tried = clock(candidate);
     if (!candidate.leads) {
       read(candidate);
       if (due) acquire(candidate);
-    } else if (due && holder === candidate.name) {
-      write(candidate, "renews");
     } else if (due) {
+      renewLease(candidate);
+    }
+  }
+
+  function renewLease(candidate) {
+    if (holder === candidate.name) {
+      write(candidate, "renews");
+    } else {
       note(candidate, "conflict", `${holder} has written the lease`);
       read(candidate);
       stop(candidate, `'${holder}' holds the lock`);
@@ -64,14 +84,14 @@ function simulate(settings, end) {
   function acquire(candidate) {
     if (!holder) write(candidate, "leads", "the lease was free");
     else if (holder === candidate.name) write(candidate, "leads", "it was the last holder");
-    else if (passed(candidate, candidate.seenAt, lease)) {
+    else if (passed(candidate, clock(candidate, candidate.seenAt), lease)) {
       write(candidate, "leads", `waited ${now - candidate.seenAt}, saw no change`);
     }
   }
   function write(candidate, what, why) {
     holder = candidate.name;
     version++;
-    Object.assign(candidate, {leads: true, renewed: now});
+    Object.assign(candidate, {leads: true, renewed: candidate.tried});
     note(candidate, what, why);
   }
   function stop(candidate, why) {
@@ -82,6 +102,7 @@ function simulate(settings, end) {
   for (; now < end; now++) {
     applyFaults();
     const running = candidates.filter(candidate => !candidate.paused);
+    running.forEach(renewBetweenTicks);
     for (const candidate of running) {
       if (candidate.leads && holder !== candidate.name) note(candidate, "stale act", `${holder} holds the lease`);
     }

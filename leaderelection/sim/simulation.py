@@ -4,6 +4,9 @@ A *tick* is one simulated second, and has three phases. First the workers of all
 finally the leaders are counted. Within a phase, the candidates take turns in the order of their names, and paused
 candidates do nothing. A candidate that does not lead sees changes of the lease in every tick, as if it had a watch, but
 writes only once per retry period. Requests take no time unless you configure a delay with `set_store`.
+
+An attempt that falls due between two ticks normally waits for the next tick. The exception is a renewal that would then
+miss the renew deadline, which is possible with a fast clock. That renewal is sent on time, and logged at the next tick.
 """
 
 from __future__ import annotations
@@ -90,6 +93,8 @@ class _Candidate:
     lose_replies: bool = False
     stale: int = 0
     next_attempt: float | None = None
+    active_at: int | None = None
+    """The last tick in which the candidate was neither paused nor cut off."""
     reply: _Reply | None = None
     logged_term: int | None = None
     seen: Version | None = None
@@ -272,6 +277,8 @@ class Simulation:
         for _ in range(n):
             running = [candidate for candidate in self._candidates.values() if not candidate.paused]
             for candidate in running:
+                self._renew_between_ticks(candidate)
+            for candidate in running:
                 self._act(candidate)
             for candidate in running:
                 self._elect(candidate)
@@ -280,6 +287,22 @@ class Simulation:
             self.overlap += leaders > 1
             self.double_acts += max(leaders - 1, 0)
             self.now += 1
+
+    def _renew_between_ticks(self, candidate: _Candidate) -> None:
+        """Send the renewals that fell due since the previous tick, if the leader's deadline has passed since then too.
+
+        A real elector measures the retry period and the renew deadline on one clock, so the rate of that clock cannot
+        change their order. Rounding both times up to the same tick would stop a healthy leader.
+        """
+        if candidate.cut or candidate.active_at != self.now - 1:
+            return
+        core, clock = candidate.core, candidate.clock(self.now)
+        while core.term is not None and candidate.reply is None:
+            due = candidate.next_attempt
+            if due is None or not clock - candidate.rate < due < core.term.deadline <= clock:
+                break
+            self._attempt(candidate, due)
+        self._follow_leadership(candidate)
 
     def _act(self, candidate: _Candidate) -> None:
         """Let the worker act if its candidate believes that it leads, even if that belief is out of date."""
@@ -304,10 +327,11 @@ class Simulation:
         self._follow_leadership(candidate)
         if candidate.cut:
             return
+        candidate.active_at = self.now
         if core.term is None:
             core.campaign()
         if candidate.reply is not None:
-            self._receive(candidate, candidate.reply)
+            self._receive(candidate, candidate.reply, clock)
         if candidate.reply is None:
             self._attempt(candidate, clock)
         self._follow_leadership(candidate)
@@ -323,25 +347,25 @@ class Simulation:
             # compare-and-swap there are no conflicts, so the leader has to read the lease before each renewal.
             renewal = core.begin(clock, self.now) if self._cas else None
             if renewal is not None:
-                self._send(candidate, renewal, retry=True)
+                self._send(candidate, renewal, clock, retry=True)
             else:
-                self._read(candidate, may_write=due)
+                self._read(candidate, clock, may_write=due)
 
-    def _read(self, candidate: _Candidate, *, may_write: bool) -> None:
+    def _read(self, candidate: _Candidate, clock: float, *, may_write: bool) -> None:
         record = self._store.read(self.now - max(candidate.delay, self._snapshot_reads), candidate.stale)
         if record.version != candidate.seen:
             candidate.seen, candidate.seen_at = record.version, self.now
-        write = candidate.core.on_read(record, candidate.clock(self.now), self.now)
+        write = candidate.core.on_read(record, clock, self.now)
         if write is None or not may_write:
             return
         if write.acquires:
             waited = f"waited {self.now - candidate.seen_at}, saw no change"
             own = record.holder == candidate.core.identity
             candidate.why = "the lease was free" if not record.holder else "it was the last holder" if own else waited
-        self._send(candidate, write)
+        self._send(candidate, write, clock)
 
-    def _send(self, candidate: _Candidate, write: Write, *, retry: bool = False) -> None:
-        candidate.core.on_write(write, candidate.clock(self.now))
+    def _send(self, candidate: _Candidate, write: Write, clock: float, *, retry: bool = False) -> None:
+        candidate.core.on_write(write, clock)
         stored = self._store.write(write, self.now, cas=self._cas)
         if stored is None:
             self.conflicts += 1
@@ -350,17 +374,17 @@ class Simulation:
             self._log(candidate, "renews")
         if stored is None or not candidate.lose_replies:
             candidate.reply = _Reply(self.now + candidate.delay, stored, retry)
-            self._receive(candidate, candidate.reply)
+            self._receive(candidate, candidate.reply, clock)
 
-    def _receive(self, candidate: _Candidate, reply: _Reply) -> None:
+    def _receive(self, candidate: _Candidate, reply: _Reply, clock: float) -> None:
         """Process the reply to a write if it has arrived."""
         if self.now < reply.due:
             return
         candidate.reply = None
         if reply.record is not None:
-            candidate.core.on_write_response(reply.record, candidate.clock(self.now))
+            candidate.core.on_write_response(reply.record, clock)
         elif reply.retry:
-            self._read(candidate, may_write=True)
+            self._read(candidate, clock, may_write=True)
 
     def _follow_leadership(self, candidate: _Candidate) -> None:
         """Log an event if the candidate has started or stopped leading."""

@@ -58,6 +58,8 @@ def test_the_page_simulates_and_draws_like_python(browser: Browser, tmp_path: Pa
     cases = scenarios(200)
     for durations, replicas in product(product((2, 3, 4), repeat=3), (1, 2)):  # every order of the three durations
         cases.append(Scenario(SimConfig(*durations), (Fraction(1),) * replicas, ()))
+    for case, rate in product(scenarios(15), (Fraction(13, 10), Fraction(3), Fraction(10))):  # renewals between ticks
+        cases.append(Scenario(SimConfig(15, 5, 4), (rate, *case.rates[1:]), case.faults))
     results = browser.run(
         f"{json.dumps([case.settings() for case in cases])}.map(settings => simulate(settings, duration(settings)))"
         ".map(run => [run.log, summary(run), safety(run), svg(run)])"
@@ -212,6 +214,12 @@ def test_a_link_shows_its_scenario_also_in_a_page_that_is_open(browser: Browser,
     assert browser.run("document.querySelector('.unsafe.safety').textContent").startswith("Unsafe: a healthy leader")
     browser.run("new Promise(done => { addEventListener('hashchange', () => done()); location.hash = 'lease=30'; })")
     assert browser.run("[state.lease, state.retry]") == [30, 2]
+
+
+def test_a_fast_clock_does_not_stop_a_healthy_leader(browser: Browser, tmp_path: Path) -> None:
+    follow_link(browser, tmp_path / "page.html", "retry=4&renew=5,20&rates=130/100,1/1&faults=")
+    assert summaries(browser)[0] == "The leader does not change: never more than one leader."
+    assert browser.run("document.querySelector('.safety').textContent").startswith("Safe")
 
 
 @pytest.mark.parametrize(

@@ -177,6 +177,27 @@ def test_clock_drift_causes_overlap_or_vacancy(
     assert (simulation.overlap, simulation.vacant) == (overlap, vacant)
 
 
+@pytest.mark.parametrize("rate", [F(1, 10), F(7, 10), F(11, 10), F(13, 10), F(2), F(7, 2), F(10)], ids=str)
+def test_a_healthy_leader_keeps_leading_at_any_clock_rate_if_it_retries_before_its_deadline(rate: Fraction) -> None:
+    for deadline, retry in product(range(1, 8), repeat=2):
+        simulation = Simulation(SimConfig(15, deadline, retry), "c1", guard=True)
+        simulation.set_clock("c1", rate=rate)
+        simulation.tick(80)
+        undisturbed = all(entry.what == "renews" for entry in simulation.log[1:])
+        assert undisturbed == (retry < deadline), (deadline, retry)
+
+
+def test_a_fast_leader_does_not_make_up_for_a_renewal_that_fell_into_a_pause() -> None:
+    simulation = Simulation(SimConfig(15, 5, 4), "c1")
+    simulation.set_clock("c1", rate=F(13, 10))  # the renewal is due at t=3.1, and the deadline at t=3.8
+    simulation.tick(3)
+    simulation.pause("c1")
+    simulation.tick()
+    simulation.resume("c1")
+    simulation.tick()
+    assert ("c1", 4, "stops") in moves(simulation)
+
+
 def test_offsets_of_clocks_make_no_difference() -> None:
     simulation = Simulation(SimConfig(), "c1", "c2")
     simulation.set_clock("c1", offset=3600)
