@@ -55,7 +55,8 @@ function handle(fault, side, timeline) {
     const time = Number(input.value);
     // A fault lasts at least two seconds. If one of its two handles is dragged too close, the other handle moves too.
     if (side === "start") {
-      fault.start = Math.min(time, end - 2);
+      // The end of a fault must stay before the end of the axis, or the fault would count as one that never ends.
+      fault.start = Math.min(time, end - (fault.end === null ? 2 : 3));
       if (fault.end !== null) fault.end = Math.max(fault.end, fault.start + 2);
     } else {
       fault.end = time < end ? Math.max(time, 2) : null;
@@ -80,8 +81,7 @@ function handle(fault, side, timeline) {
 /** Return the faults to draw. Each fault that has handles gets its own row, where no other handle covers its label. */
 function drawnFaults(run) {
   if (recorded) return faultsOf(run);
-  return state.faults.map(({kind, name, start, end}) =>
-    ({kind, name, spans: [{start: Math.min(start, run.end), end: Math.min(end ?? Infinity, run.end)}]}));
+  return state.faults.map(({kind, name, start, end}) => ({kind, name, spans: [{start, end: end ?? run.end}]}));
 }
 
 function faultRow(fault) {

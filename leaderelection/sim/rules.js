@@ -111,22 +111,34 @@ function simulate(settings, end) {
   return {lease, renew, retry, names, rates, end, log};
 }
 
+const lastFault = faults => Math.max(0, ...faults.map(fault => fault.end ?? fault.start + 1));
+
 /** Return the longest time to simulate. By that time, the candidates have reacted to the last fault. */
 function limitOf({lease, renew, retry, rates, faults}) {
-  const lastFault = Math.max(0, ...faults.map(fault => fault.end ?? fault.start + 1));
   const reaction = Math.max(lease, renew) + 2 * retry;
   const [rate, unit] = rates.reduce((slow, rate) => rate[0] * slow[1] < slow[0] * rate[1] ? rate : slow, [1, 1]);
-  return Math.max(40, Math.ceil((lastFault * rate + reaction * unit) / (rate * 10)) * 10);
+  return Math.max(40, Math.ceil((lastFault(faults) * rate + reaction * unit) / (rate * 10)) * 10);
 }
 
 /** Return how many seconds to simulate, so that the run ends shortly after the last change, as in scenario.py. */
 function duration(settings) {
   const limit = limitOf(settings);
   const changes = simulate(settings, limit).log.filter(([, , what]) => what !== "renews");
-  return Math.min(limit, Math.max(40, Math.ceil((changes.at(-1)[1] + 4) / 10) * 10));
+  const last = Math.max(changes.at(-1)[1], lastFault(settings.faults));
+  return Math.min(limit, Math.max(40, Math.ceil((last + 4) / 10) * 10));
 }
 
 // -- run.py -----------------------------------------------------------------------------------------------------------
+
+function apply(flags, who, what) {
+  if (what in EFFECTS) flags[who][EFFECTS[what][0]] = EFFECTS[what][1];
+}
+
+function finalFlags(run) {
+  const flags = Object.fromEntries(run.names.map(name => [name, {}]));
+  for (const [who, , what] of run.log) apply(flags, who, what);
+  return flags;
+}
 
 /** Return the time spans in which `describe` returns the same value, each as {start, end, value}. */
 function spansOf(run, describe) {
@@ -139,7 +151,7 @@ function spansOf(run, describe) {
       else spans.push({start, end: when, value});
       start = when;
     }
-    if (what in EFFECTS) flags[who][EFFECTS[what][0]] = EFFECTS[what][1];
+    apply(flags, who, what);
   }
   return spans;
 }
@@ -178,22 +190,40 @@ function moves(run) {
 const title = ({lease, renew, retry}) =>
   `Lease duration ${number(lease)} s, renew deadline ${number(renew)} s, retry period ${number(retry)} s`;
 
+/** Return whether it is certain that no candidate would start or stop leading in a longer recording. */
+function settled(run) {
+  const flags = finalFlags(run), running = run.names.filter(name => !flags[name].paused);
+  const connected = running.filter(name => !flags[name].cut), leading = running.filter(name => flags[name].leads);
+  if (!connected.length) return !leading.length;
+  const holder = run.log.findLast(([, , what]) => what === "leads")?.[0];
+  if (leading.length !== 1 || leading[0] !== holder || !connected.includes(holder) || !renewsInTime(run)) return false;
+  if (run.log.at(-1)[1] === run.end) return false;
+  const rateOf = name => run.rates[run.names.indexOf(name)];
+  const [holderRate, holderUnit] = rateOf(holder), unchangedTicks = Math.ceil(run.retry * holderUnit / holderRate) - 1;
+  const standbys = connected.filter(name => name !== holder);
+  return standbys.map(rateOf).every(([rate, unit]) => unchangedTicks * rate < run.lease * unit);
+}
+
+const finalLeaders = run => Object.values(finalFlags(run)).filter(flags => flags.leads).length;
+
 function summary(run) {
   const changes = moves(run), spans = leaders(run), count = what => run.log.filter(entry => entry[2] === what).length;
   const total = test => spans.filter(span => test(span.value)).reduce((sum, {start, end}) => sum + end - start, 0);
-  let story = spans.some(span => span.value) ? "The leader does not change" : "There is no leader";
-  if (changes.length > 4) story = `The lease is acquired ${count("leads")} times`;
+  const unsettled = !settled(run), final = finalLeaders(run), soFar = unsettled ? " so far" : "";
+  let story = (spans.some(span => span.value) ? "The leader does not change" : "There is no leader") + soFar;
+  if (changes.length > 4) story = `The lease is acquired ${figure(count("leads"), unsettled)} times`;
   else if (changes.length) story = changes.map(move => `${move.who} ${move.text}`).join(", ");
   const vacant = total(value => value === 0), overlap = total(value => value > 1), stale = count("stale act");
-  const results = vacant ? [`no leader for ${vacant} s`] : [];
-  if (run.names.length > 1) {
-    results.push(overlap ? `more than one leader for ${overlap} s` : "never more than one leader");
-  }
-  if (stale) results.push(`${stale} ${stale === 1 ? "action" : "actions"} by an old leader`);
+  const results = [];
+  if (vacant) results.push(`no leader for ${figure(vacant, unsettled || final === 0)} s`);
+  if (overlap) results.push(`more than one leader for ${figure(overlap, unsettled || final > 1)} s`);
+  else if (run.names.length > 1) results.push(`never more than one leader${soFar}`);
+  if (stale) results.push(`${figure(stale, unsettled)} ${stale === 1 ? "action" : "actions"} by an old leader`);
   return results.length ? `${story}: ${results.join(", ")}.` : `${story}.`;
 }
 
 function longestPause(run) {
+  if (Object.values(finalFlags(run)).some(flags => flags.paused)) return Infinity;
   const pauses = faultsOf(run).filter(fault => fault.kind === "paused").flatMap(fault => fault.spans);
   return Math.max(0, ...pauses.map(span => span.end - span.start));
 }
@@ -210,9 +240,14 @@ function safety(run) {
   const margin = Math.floor(Math.round((run.lease / fast - run.renew / slow - pause) * 1e6) / 1e6 * 10) / 10;
 
   function overlapRisk() {
-    const overlap = margin ? `for up to ${number(-margin)} s` : "after the shortest pause";
+    let overlap = margin ? `for up to ${number(-margin)} s` : "after the shortest pause";
     const causes = stops ? [] : [LATE_DEADLINE];
-    if (pause) causes.push(`a process pauses for ${pause} s`);
+    if (pause === Infinity) {
+      overlap = "for any length of time";
+      causes.push("a process is paused and does not resume");
+    } else if (pause) {
+      causes.push(`a process pauses for ${pause} s`);
+    }
     if (fast > slow) causes.push(`one clock runs ${number(100 * (fast / slow) - 100)}% faster than another`);
     return `leaders can overlap ${overlap}, because ${causes.join(" and ")}`;
   }
@@ -228,6 +263,7 @@ function safety(run) {
   return `Safe with a margin of ${number(margin)} s for further pauses and clock errors.`;
 }
 
+const figure = (value, cutOff) => cutOff ? `at least ${value}` : String(value);
 const number = value => String(Math.floor(value * 10 + 0.5) / 10);
 
 // -- svg.py -----------------------------------------------------------------------------------------------------------
@@ -283,7 +319,7 @@ function svg(run, width = 720, faults = faultsOf(run)) {
       for (const span of spans) {
         line(kind, span, y);
         mark(span.start, ' font-weight="600"');
-        mark(span.end, ' font-weight="600"');
+        if (span.end < run.end) mark(span.end, ' font-weight="600"');
         if ((span.end - span.start) * scale > label.length * LETTER + 8) {
           text(x((span.start + span.end) / 2), y + 17, label, ' text-anchor="middle"');
         }
@@ -340,8 +376,10 @@ function svg(run, width = 720, faults = faultsOf(run)) {
     for (const [, when, what] of run.log) {
       if (what === "stale act") parts.push(`<circle cx="${number(x(when))}" cy="${y}" r="${radius}"/>`);
     }
-    const labels = spans.filter(span => span.value !== 1).map(({start, end, value}) =>
-      ({start, texts: [`${value ? `${value} leaders` : "no leader"} for ${end - start} s`]}));
+    const labels = spans.filter(span => span.value !== 1).map(({start, end, value}) => {
+      const leaders = value ? `${value} leaders` : "no leader";
+      return {start, texts: [`${leaders} for ${figure(end - start, end === run.end)} s`, leaders]};
+    });
     const one = spans.find(span => span.value === 1);
     write(y - 14, one ? [...labels, {start: one.start, texts: ["one leader"], end: one.end}] : labels);
   }

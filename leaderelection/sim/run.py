@@ -1,4 +1,8 @@
-"""`SimRecording`: the event log of a simulation, with methods that analyze the log for the drawings."""
+"""`SimRecording`: the event log of a simulation, with methods that analyze the log for the drawings.
+
+The end of a recording is not the end of the election. The analysis assumes that a fault which is still in effect never
+ends, and marks each figure that a longer recording could increase.
+"""
 
 from __future__ import annotations
 
@@ -148,31 +152,70 @@ class SimRecording:
                 renewed[who] = when
         return [move for move in moves if name in (None, move.who)]
 
+    def settled(self) -> bool:
+        """Return whether it is certain that no candidate would start or stop leading in a longer recording."""
+        flags = self._final_flags()
+        running = [name for name in self.names if "paused" not in flags[name]]
+        connected = [name for name in running if "cut" not in flags[name]]
+        leading = [name for name in running if "leads" in flags[name]]
+        if not connected:
+            return not leading
+        holder = next((entry.who for entry in reversed(self.log) if entry.what == "leads"), "")
+        if leading != [holder] or holder not in connected or not renews_in_time(self.config):
+            return False
+        if self.log[-1].when == self.end:
+            return False  # a fault has ended after the last tick, so its candidate has not reacted yet
+        # A standby takes over even from a healthy leader if the lease can expire between two renewals.
+        rates = dict(zip(self.names, self.rates, strict=True))
+        unchanged_ticks = math.ceil(Fraction(self.config.retry_period) / rates[holder]) - 1
+        return all(unchanged_ticks * rates[name] < self.config.lease_duration for name in connected if name != holder)
+
+    def final_leaders(self) -> int:
+        """Return how many candidates believe that they lead at the end of the recording."""
+        return sum("leads" in mine for mine in self._final_flags().values())
+
     def summary(self) -> str:
-        """Return a summary of the simulation in one sentence."""
-        moves = self.moves()
+        """Return a summary of the simulation in one sentence.
+
+        If a longer recording could change a statement, the statement says "at least" or "so far".
+        """
+        moves, spans, settled, final = self.moves(), self.leaders(), self.settled(), self.final_leaders()
+        so_far = "" if settled else " so far"
         if len(moves) > 4:
-            story = f"The lease is acquired {sum(entry.what == 'leads' for entry in self.log)} times"
+            terms = sum(entry.what == "leads" for entry in self.log)
+            story = f"The lease is acquired {figure(terms, cut_off=not settled)} times"
         elif moves:
             story = ", ".join(f"{move.who} {move.text}" for move in moves)
+        elif any(span.value for span in spans):
+            story = f"The leader does not change{so_far}"
         else:
-            story = "The leader does not change" if any(span.value for span in self.leaders()) else "There is no leader"
-        vacant = sum(span.length for span in self.leaders() if span.value == 0)
-        overlap = sum(span.length for span in self.leaders() if span.value > 1)
+            story = f"There is no leader{so_far}"
+        vacant = sum(span.length for span in spans if span.value == 0)
+        overlap = sum(span.length for span in spans if span.value > 1)
         stale = sum(entry.what == "stale act" for entry in self.log)
-        results = [f"no leader for {vacant} s"] if vacant else []
-        if len(self.names) > 1:
-            results.append(f"more than one leader for {overlap} s" if overlap else "never more than one leader")
+        results = []
+        if vacant:
+            results.append(f"no leader for {figure(vacant, cut_off=not settled or final == 0)} s")
+        if overlap:
+            results.append(f"more than one leader for {figure(overlap, cut_off=not settled or final > 1)} s")
+        elif len(self.names) > 1:
+            results.append(f"never more than one leader{so_far}")
         if stale:
-            results.append(f"{stale} {'action' if stale == 1 else 'actions'} by an old leader")
+            actions = "action" if stale == 1 else "actions"
+            results.append(f"{figure(stale, cut_off=not settled)} {actions} by an old leader")
         return f"{story}: {', '.join(results)}." if results else f"{story}."
 
-    def longest_pause(self) -> int:
-        """Return the length of the longest uninterrupted pause of any process, in seconds."""
+    def longest_pause(self) -> float:
+        """Return the seconds of the longest uninterrupted pause of any process, or infinity if one has not resumed."""
+        if any("paused" in mine for mine in self._final_flags().values()):
+            return math.inf
         return max((span.length for kind, _, spans in self.faults() if kind == "paused" for span in spans), default=0)
 
     def margin(self) -> float:
-        """Return the worst-case gap between two leaders in seconds, given the pauses and clock rates of this run."""
+        """Return the worst-case gap between two leaders in seconds, given the pauses and clock rates of this run.
+
+        The result is minus infinity if a paused process has not resumed.
+        """
         fast, slow = float(max(self.rates)), float(min(self.rates))
         # `Config.margin` expects clock rates that are centred on 1, between 1 - drift and 1 + drift. The simulated
         # rates need not be, so measure time with a clock that runs at the mean of the fastest and the slowest rate.
@@ -185,7 +228,9 @@ class SimRecording:
 
         The verdict describes the worst case, so it might report a risk even if no leaders overlapped in this run.
         """
-        margin, alone = math.floor(self.margin() * 10) / 10, len(self.names) == 1
+        margin, alone = self.margin(), len(self.names) == 1
+        if math.isfinite(margin):
+            margin = math.floor(margin * 10) / 10
         renews, stops = renews_in_time(self.config), stops_in_time(self.config)
         risks = [] if renews else [_KEEPS_STOPPING]
         if not alone and (margin < 0 or not stops):
@@ -201,12 +246,22 @@ class SimRecording:
 
     def _overlap_risk(self, margin: float) -> str:
         pause = self.longest_pause()
-        overlap = f"for up to {number(-margin)} s" if margin else "after the shortest pause"
         causes = [] if stops_in_time(self.config) else [_LATE_DEADLINE]
-        causes += [f"a process pauses for {pause} s"] if pause else []
+        if pause == math.inf:
+            overlap = "for any length of time"
+            causes.append("a process is paused and does not resume")
+        else:
+            overlap = f"for up to {number(-margin)} s" if margin else "after the shortest pause"
+            causes += [f"a process pauses for {pause} s"] if pause else []
         ratio = float(max(self.rates)) / float(min(self.rates))
         causes += [f"one clock runs {number(100 * ratio - 100)}% faster than another"] if ratio > 1 else []
         return f"leaders can overlap {overlap}, because {' and '.join(causes)}"
+
+    def _final_flags(self) -> dict[str, set[str]]:
+        flags: dict[str, set[str]] = {name: set() for name in self.names}
+        for entry in self.log:
+            _apply(flags, entry.who, entry.what)
+        return flags
 
     def _spans(self, describe: Callable[[dict[str, set[str]]], T]) -> list[Span[T]]:
         flags: dict[str, set[str]] = {name: set() for name in self.names}
@@ -220,10 +275,20 @@ class SimRecording:
                 else:
                     spans.append(Span(start, when, value))
                 start = when
-            if what in EFFECTS:
-                flag, on = EFFECTS[what]
-                (flags[who].add if on else flags[who].discard)(flag)
+            _apply(flags, who, what)
         return spans
+
+
+def _apply(flags: dict[str, set[str]], who: str, what: str) -> None:
+    """Update the flags of the candidate `who` after an event of the type `what`."""
+    if what in EFFECTS:
+        flag, on = EFFECTS[what]
+        (flags[who].add if on else flags[who].discard)(flag)
+
+
+def figure(value: int, *, cut_off: bool) -> str:
+    """Format a count, which is only a lower bound if the end of the recording has cut it off."""
+    return f"at least {value}" if cut_off else str(value)
 
 
 def number(value: float) -> str:

@@ -39,13 +39,21 @@ class Scenario:
     @property
     def limit(self) -> int:
         """The longest time to simulate, in seconds. By that time, the candidates have reacted to the last fault."""
-        last = max((fault.start + 1 if fault.end is None else fault.end for fault in self.faults), default=0)
         reaction = max(self.config.lease_duration, self.config.renew_deadline) + 2 * self.config.retry_period
-        return max(40, math.ceil((last + reaction / min(Fraction(1), *self.rates)) / 10) * 10)
+        return max(40, math.ceil((self._last_fault + reaction / min(Fraction(1), *self.rates)) / 10) * 10)
+
+    @property
+    def _last_fault(self) -> int:
+        """The time by which every fault has started, and every fault that ends has ended."""
+        return max((fault.start + 1 if fault.end is None else fault.end for fault in self.faults), default=0)
 
     def run(self) -> Simulation:
-        """Run the simulation, and end it shortly after its last event. Renewals do not count as events here."""
-        last = max(entry.when for entry in self._simulate(self.limit).log if entry.what != "renews")
+        """Run the simulation, and end it shortly after its last event. Renewals do not count as events here.
+
+        The run includes the start and the end of every fault, so only a fault that never ends is in effect at its end.
+        """
+        events = [entry.when for entry in self._simulate(self.limit).log if entry.what != "renews"]
+        last = max(*events, self._last_fault)
         return self._simulate(min(self.limit, max(40, math.ceil((last + 4) / 10) * 10)))
 
     def _simulate(self, end: int) -> Simulation:

@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from html import escape
 from typing import NamedTuple
 
-from leaderelection.sim.run import SimRecording, Span, number
+from leaderelection.sim.run import SimRecording, Span, figure, number
 from leaderelection.sim.text import STATES
 
 _WIDTH = 720
@@ -121,7 +121,8 @@ class _Drawing:
     def faults(self) -> None:
         """Draw a line for each period in which a candidate is cut off or paused.
 
-        The start and end times of each period are also written on the time axis, where there is room.
+        The start and end times of each period are also written on the time axis, where there is room. A period that
+        reaches the end of the axis has no end time.
         """
         for index, (kind, name, spans) in enumerate(self.run.faults()):
             y = 22 + _FAULT * index
@@ -129,7 +130,8 @@ class _Drawing:
             for span in spans:
                 self._line(kind, span, y)
                 self._mark(span.start, ' font-weight="600"')
-                self._mark(span.end, ' font-weight="600"')
+                if span.end < self.run.end:
+                    self._mark(span.end, ' font-weight="600"')
                 if span.length * self._scale > len(text) * _LETTER + 8:
                     self._text(self._x((span.start + span.end) / 2), y + 17, text, ' text-anchor="middle"')
 
@@ -176,8 +178,11 @@ class _Drawing:
         for entry in self.run.log:
             if entry.what == "stale act":
                 self.parts.append(f'<circle cx="{number(self._x(entry.when))}" cy="{y}" r="{radius}"/>')
-        unusual = [span for span in spans if span.value != 1]
-        labels = [_Label(span.start, (f"{_leaders(span.value)} for {span.length} s",)) for span in unusual]
+        labels = []
+        for span in spans:
+            if span.value != 1:
+                leaders, length = _leaders(span.value), figure(span.length, cut_off=span.end == self.run.end)
+                labels.append(_Label(span.start, (f"{leaders} for {length} s", leaders)))
         labels += [_Label(span.start, ("one leader",), span.end) for span in spans if span.value == 1][:1]
         self._labels(y - 14, labels)
 

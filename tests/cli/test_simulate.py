@@ -30,7 +30,7 @@ def run(*arguments: str) -> tuple[int, str]:
         ("pause --lease 60", 3, "c2 takes over"),
         ("pause", 3, "more than one leader for 18 s, 1 action by an old leader"),
         ("drift", 3, "c2 takes over at 14, c1 stops at 16: more than one leader for 2 s"),
-        ("--pause c1@7", 3, "c2 takes over at 22: more than one leader for 18 s."),
+        ("--pause c1@7", 3, "c2 takes over at 22: more than one leader for at least 18 s."),
         ("--pause c1@7-12", 0, "The leader does not change: never more than one leader"),
         ("--rate c2=3/2 --cut c1@6 --candidates 3", 0, "c1 stops at 16, c2 takes over at 16"),
     ],
@@ -52,6 +52,24 @@ def test_json_has_the_counters_and_the_log() -> None:
     result = json.loads(run("unsafe", "--json")[1])
     assert (result["overlap"], result["holder"]) == (4, "c2")
     assert result["log"][0] == {"who": "c1", "when": 0, "what": "leads", "why": "the lease was free"}
+
+
+@pytest.mark.parametrize(
+    ("arguments", "counters"),
+    [
+        ("unsafe", []),
+        ("--cut c1@6 --cut c2@6", ["vacant"]),
+        ("--pause c1@7", ["overlap", "double_acts"]),
+        ("--renew 5 --retry 10", ["transitions", "vacant", "overlap", "double_acts", "conflicts", "stale_acts"]),
+    ],
+)
+def test_json_names_the_counters_that_the_end_of_the_run_cuts_off(arguments: str, counters: list[str]) -> None:
+    assert json.loads(run(*arguments.split(), "--json")[1])["at_least"] == counters
+
+
+@pytest.mark.parametrize("pause", ["c2@36-45", "c2@36"])
+def test_a_pause_that_never_ends_is_no_safer_than_a_long_one(pause: str) -> None:
+    assert "\nUnsafe" in run("--pause", pause)[1]
 
 
 def test_the_drawings_are_written_to_files(tmp_path: Path) -> None:

@@ -94,6 +94,9 @@ def command(
     Options that you pass override the values of the preset. If you increase --lease, the preset's fault lasts longer
     too. The default preset is "safe", unless you pass --cut, --heal, --pause or --rate. Times are whole seconds. The
     exit code is 3 if two leaders overlapped.
+
+    A --cut without --heal and a --pause without an end last forever. A figure that a longer run could increase says
+    "at least", and --json lists such counters under "at_least".
     """
     import tempfile
     import webbrowser
@@ -161,4 +164,15 @@ def _scenario(
 def _json(simulation: Simulation) -> str:
     counters = "now holder version transitions vacant overlap double_acts conflicts stale_acts"
     result = {name: getattr(simulation, name) for name in counters.split()}
-    return json.dumps({**result, "log": [entry._asdict() for entry in simulation.log]}, indent=2) + "\n"
+    log = [entry._asdict() for entry in simulation.log]
+    return json.dumps({**result, "at_least": _cut_off_counters(simulation), "log": log}, indent=2) + "\n"
+
+
+def _cut_off_counters(simulation: Simulation) -> list[str]:
+    """Return the counters that a longer run could increase, apart from the time and the version of the lease."""
+    timeline = simulation.timeline()
+    if not timeline.settled():
+        return ["transitions", "vacant", "overlap", "double_acts", "conflicts", "stale_acts"]
+    if timeline.final_leaders() == 0:
+        return ["vacant"]
+    return ["overlap", "double_acts"] if timeline.final_leaders() > 1 else []

@@ -1,7 +1,6 @@
 """The simulator's page in headless Chromium: it can be clicked and dragged, and agrees with the Python simulator."""
 
 import json
-import random
 import shlex
 from fractions import Fraction
 from itertools import product
@@ -12,6 +11,7 @@ import pytest
 from leaderelection.sim import SimConfig, Simulation
 from leaderelection.sim.scenario import Fault, Scenario
 from pysedna.cli import cli
+from tests.leaderelection.sim.scenarios import scenarios
 from tests.support.browser import Browser
 from tests.support.command_line import CliRunner
 
@@ -37,21 +37,6 @@ def drag_handle(browser: Browser, label: str, to: int, *, timeline: int = 0) -> 
     browser.drag((at[0], y + 12), (sum(at) / 2, y + 12), (at[1], y + 12))
 
 
-def scenarios(count: int) -> list[Scenario]:
-    draw, scenarios = random.Random(1), []
-    for _ in range(count):
-        candidates = draw.randint(1, 5)
-        rates = [Fraction(draw.randint(5, 20), 10) if draw.random() < 0.3 else Fraction(1) for _ in range(candidates)]
-        faults = []
-        for _ in range(draw.randint(0, 4)):
-            start = draw.randint(0, 40)
-            end = draw.choice([None, start + draw.randint(1, 40)])
-            faults.append(Fault(draw.choice(["cut", "paused"]), f"c{draw.randint(1, candidates)}", start, end))
-        config = SimConfig(draw.randint(1, 30), draw.randint(1, 40), draw.randint(1, 6))
-        scenarios.append(Scenario(config, tuple(rates), tuple(faults)))
-    return scenarios
-
-
 @pytest.mark.slow
 def test_the_page_simulates_and_draws_like_python(browser: Browser, tmp_path: Path) -> None:
     show(browser, tmp_path / "page.html", CUT.html())
@@ -67,6 +52,19 @@ def test_the_page_simulates_and_draws_like_python(browser: Browser, tmp_path: Pa
     for case, result in zip(cases, results, strict=True):
         run = case.run().timeline()
         assert result == [list(map(list, run.log)), run.summary(), run.safety(), run.svg()], case
+
+
+@pytest.mark.slow
+def test_the_page_describes_a_run_that_is_cut_short_like_python(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", CUT.html())
+    cases = scenarios(200)
+    results = browser.run(
+        f"{json.dumps([case.settings() for case in cases])}.map(settings => simulate(settings, 25))"
+        ".map(run => [summary(run), safety(run)])"
+    )
+    for case, result in zip(cases, results, strict=True):
+        run = case._simulate(25).timeline()
+        assert result == [run.summary(), run.safety()], case
 
 
 def test_the_timelines_differ_only_in_the_renew_deadline(browser: Browser, tmp_path: Path) -> None:
@@ -214,6 +212,24 @@ def test_a_link_shows_its_scenario_also_in_a_page_that_is_open(browser: Browser,
     assert browser.run("document.querySelector('.unsafe.safety').textContent").startswith("Unsafe: a healthy leader")
     browser.run("new Promise(done => { addEventListener('hashchange', () => done()); location.hash = 'lease=30'; })")
     assert browser.run("[state.lease, state.retry]") == [30, 2]
+
+
+def test_the_other_timeline_changes_no_verdict_and_no_final_figure(browser: Browser, tmp_path: Path) -> None:
+    verdicts = set()
+    for other, vacant in ((20, 24), (40, 34)):
+        browser.open("about:blank")
+        follow_link(browser, tmp_path / "page.html", f"renew=10,{other}&faults=cut:c1:6,paused:c2:5")
+        assert f"no leader for at least {vacant} s" in summaries(browser)[0]
+        verdicts.add(browser.run("document.querySelector('.safety').textContent"))
+    assert len(verdicts) == 1
+
+
+def test_a_pause_that_is_pushed_to_the_end_of_the_axis_still_ends(browser: Browser, tmp_path: Path) -> None:
+    follow_link(browser, tmp_path / "page.html", "faults=paused:c2:10-12")
+    browser.run(  # the handle is dragged, but not yet released
+        "Object.assign(document.querySelector('.start'), {value: end}).dispatchEvent(new Event('input'))"
+    )
+    assert browser.run("document.querySelector('.safety').textContent").startswith("Safe with a margin of 3 s")
 
 
 def test_a_fast_clock_does_not_stop_a_healthy_leader(browser: Browser, tmp_path: Path) -> None:

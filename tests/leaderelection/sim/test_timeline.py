@@ -110,7 +110,8 @@ def test_a_single_replica_is_not_said_to_overlap(renew: int) -> None:
 def test_a_reelected_leader_is_not_reported_as_a_leader_change() -> None:
     simulation = Simulation(SimConfig(renew_deadline=5, retry_period=10), "c1", "c2")
     simulation.tick(40)
-    assert simulation.timeline().summary().startswith("The lease is acquired 4 times: no leader for 20 s")
+    summary = simulation.timeline().summary()
+    assert summary.startswith("The lease is acquired at least 4 times: no leader for at least 20 s")
 
 
 def scenario(*, renew: int = 10, pause: int = 0, rate: int | Fraction = 1) -> Scenario:
