@@ -16,11 +16,13 @@ const EXAMPLES = {
 };
 
 const recorded = "log" in shown;
-const updates = new Map();
+const updates = new Map(), ranges = new Map();
 const initial = recorded ? null
   : {...DEFAULTS, lease: shown.lease, retry: shown.retry, deadlines: compared(shown), rates: shown.rates,
     faults: shown.faults};
-let state, nextSave;
+// `state` has the settings and the number of `replicas`. It keeps the clocks and faults of replicas that the user has
+// removed, so that they can come back. `accepted` is a copy from before the latest change.
+let state, accepted, nextSave;
 let runs = recorded ? [shown] : [null, null], end = shown.end;
 let now = Infinity, playing = false, frameTime = 0;
 
@@ -29,19 +31,49 @@ function compared({lease, renew}) {
   return stopsInTime({lease, renew}) ? [renew, lease + 5] : [Math.max(1, Math.floor(lease * 2 / 3)), renew];
 }
 
+/** Return the settings without the clocks and faults of removed replicas. */
+function simulated() {
+  const {replicas, rates, faults, ...durations} = state;
+  return {...durations, rates: rates.slice(0, replicas), faults: faults.filter(({name}) => numberOf(name) <= replicas)};
+}
+
+const numberOf = name => Number(name.slice(1));
+
 // -- controls ---------------------------------------------------------------------------------------------------------
 
-function slider(label, unit, [min, max], get, set) {
+/**
+ * Return the range of the slider `id`. A link or the command line can give a value outside the `normal` range. The
+ * range then grows beyond that value as far as the `widest` range allows, and stays so until other settings are loaded.
+ */
+function rangeOf(id, value, normal, widest) {
+  let [min, max] = ranges.get(id) ?? normal;
+  if (value < min) min = widest[0];
+  if (value > max) max = Math.min(2 * value, widest[1]);
+  ranges.set(id, [min, max]);
+  return {min, max};
+}
+
+function slider({label, id = label, unit, normal, widest = [1, Infinity]}, get, set) {
   const row = clone("slider"), input = $("input", row);
   $("span", row).textContent = label;
-  input.addEventListener("input", () => { set(Number(input.value)); draw(); });
+  input.addEventListener("input", () => { set(Number(input.value)); edited(); });
   updates.set(row, () => {
-    // A value from the command line may be outside the slider's range, so widen the range to include the value.
-    Object.assign(input, {min: Math.min(min, get()), max: Math.max(max, get())});
+    Object.assign(input, rangeOf(id, get(), normal, widest));
     input.value = get();
     $("output", row).textContent = input.ariaValueText = get() + unit;
   });
   return row;
+}
+
+function clockSlider(index) {
+  return slider({label: `c${index + 1}`, unit: " %", normal: [50, 200], widest: [10, 1000]},
+    () => Math.round(100 * state.rates[index][0] / state.rates[index][1]),
+    value => { state.rates[index] = [value, 100]; });
+}
+
+function deadlineSlider(index) {
+  return slider({label: "Renew deadline", id: `renew ${index}`, unit: " s", normal: [1, 40]},
+    () => state.deadlines[index], value => { state.deadlines[index] = value; });
 }
 
 /**
@@ -62,14 +94,14 @@ function handle(fault, side, timeline) {
       fault.end = time < end ? Math.max(time, 2) : null;
       fault.start = Math.min(fault.start, (fault.end ?? end) - 2);
     }
-    draw({keepAxis: true});
+    edited({keepAxis: true});
   });
-  input.addEventListener("change", () => draw());
+  input.addEventListener("change", () => edited());
   // All timelines have the same handles, so only the first timeline's are exposed to the keyboard and screen readers.
   if (timeline > 0) Object.assign(input, {tabIndex: -1, ariaHidden: "true"});
   updates.set(input, () => {
     const words = {cut: {start: "is cut off", end: "is connected again"}, paused: {start: "is paused", end: "resumes"}};
-    input.style.top = `${22 + FAULT * state.faults.indexOf(fault)}px`;
+    input.style.top = `${22 + FAULT * simulated().faults.indexOf(fault)}px`;
     input.max = end;
     input.value = fault[side] ?? end;
     input.ariaLabel = `${fault.name} ${words[fault.kind][side]}`;
@@ -81,22 +113,24 @@ function handle(fault, side, timeline) {
 /** Return the faults to draw. Each fault that has handles gets its own row, where no other handle covers its label. */
 function drawnFaults(run) {
   if (recorded) return faultsOf(run);
-  return state.faults.map(({kind, name, start, end}) => ({kind, name, spans: [{start, end: end ?? run.end}]}));
+  return simulated().faults.map(({kind, name, start, end}) => ({kind, name, spans: [{start, end: end ?? run.end}]}));
 }
 
 function faultRow(fault) {
   const row = clone("fault"), [name, kind] = row.querySelectorAll("select");
-  name.append(...state.rates.map((_, index) => new Option(`c${index + 1}`)));
-  Object.assign(name, {value: fault.name}).addEventListener("input", () => { fault.name = name.value; draw(); });
-  Object.assign(kind, {value: fault.kind}).addEventListener("input", () => { fault.kind = kind.value; draw(); });
-  $("button", row).addEventListener("click", () => change({faults: state.faults.filter(other => other !== fault)}));
+  name.append(...simulated().rates.map((_, index) => new Option(`c${index + 1}`)));
+  Object.assign(name, {value: fault.name}).addEventListener("input", () => { fault.name = name.value; edited(); });
+  Object.assign(kind, {value: fault.kind}).addEventListener("input", () => { fault.kind = kind.value; edited(); });
+  $("button", row).addEventListener("click", () => {
+    change({faults: state.faults.filter(other => other !== fault)});
+    edited();
+  });
   return row;
 }
 
 function timeline(index) {
   const section = clone("timeline"), picture = $(".picture", section);
-  $("h2", section).append(recorded ? title(shown) : slider("Renew deadline", " s", [1, 40],
-    () => state.deadlines[index], value => { state.deadlines[index] = value; }));
+  $("h2", section).append(recorded ? title(shown) : deadlineSlider(index));
   $(".now", section).addEventListener("input", event => {
     play(false);
     const time = Number(event.target.value);
@@ -142,25 +176,40 @@ function command(run) {
 /** Apply new settings, and rebuild the controls for faults and clocks, because their number may have changed. */
 function change(settings) {
   state = {...state, ...structuredClone(settings)};
-  const names = state.rates.map((_, index) => `c${index + 1}`);
-  state.faults = state.faults.filter(fault => names.includes(fault.name));
+  const {faults, rates} = simulated();
   document.querySelectorAll(".handles").forEach((handles, index) => handles.replaceChildren(
-    ...state.faults.flatMap(fault => [handle(fault, "start", index), handle(fault, "end", index)])));
+    ...faults.flatMap(fault => [handle(fault, "start", index), handle(fault, "end", index)])));
   $("#add").hidden = state.faults.length >= MOST_FAULTS;
-  $("#notice").hidden = true;
-  $("#faults").replaceChildren(...state.faults.map(faultRow));
-  $("#clocks").replaceChildren(...state.rates.map((_, index) => slider(`c${index + 1}`, " %", [50, 200],
-    () => Math.round(100 * state.rates[index][0] / state.rates[index][1]),
-    value => { state.rates[index] = [value, 100]; })));
-  draw();
+  $("#faults").replaceChildren(...faults.map(faultRow));
+  $("#clocks").replaceChildren(...rates.map((_, index) => clockSlider(index)));
+}
+
+/** Replace all settings, and forget the removed replicas and the widened ranges of the sliders. */
+function replace(settings) {
+  ranges.clear();
+  change({...settings, replicas: settings.rates.length});
+  accepted = structuredClone(state);
+}
+
+/** Show and save a change that the user has made. A change that a link could not hold is undone. */
+function edited({keepAxis = false} = {}) {
+  const tooLong = lengthOf(simulated()) > LONGEST;
+  if (tooLong) change(accepted);
+  accepted = structuredClone(state);
+  notify(tooLong ? `The change was undone, because a scenario can take at most ${LONGEST} simulated seconds.` : "");
+  draw({keepAxis});
+  if (!keepAxis) save();
+}
+
+function notify(text) {
+  Object.assign($("#notice"), {hidden: !text, textContent: text});
 }
 
 function draw({keepAxis = false} = {}) {
   if (!recorded) {
-    const settings = state.deadlines.map(renew => ({...state, renew}));
+    const settings = state.deadlines.map(renew => ({...simulated(), renew}));
     if (!keepAxis) end = Math.max(...settings.map(duration));
     runs = settings.map(one => simulate(one, end));
-    if (!keepAxis) save();
   }
   for (const [control, update] of updates) {
     if (control.isConnected) update();
@@ -180,6 +229,8 @@ function draw({keepAxis = false} = {}) {
 const MOST_REPLICAS = 9, MOST_FAULTS = 100;
 // Twice the limit of the command line, which leaves room to change the longest scenario that the command accepts.
 const LONGEST = 7200;
+
+const lengthOf = settings => limitOf({...settings, renew: Math.max(...settings.deadlines)});
 
 function toLink({lease, retry, deadlines, rates, faults}) {
   const clocks = rates.map(rate => rate.map(BigInt).join("/"));  // a BigInt is never printed with an exponent
@@ -224,7 +275,7 @@ function fromLink(fragment, defaults) {
 
 /** Put changed settings into the address. An unchanged page has none, so a reload shows a file that was rewritten. */
 function save() {
-  const link = toLink(state), fragment = link === toLink(initial) ? "" : link;
+  const link = toLink(simulated()), fragment = link === toLink(initial) ? "" : link;
   clearTimeout(nextSave);
   if (location.hash === fragment) return;
   // Browsers ignore or reject changes of the address that follow each other too quickly, so check again later.
@@ -239,11 +290,13 @@ function save() {
 /** Show the settings in the address. If they are invalid, say so and show the settings that the page was made with. */
 function load() {
   try {
-    change(location.hash ? fromLink(location.hash, initial) : initial);
+    replace(location.hash ? fromLink(location.hash, initial) : initial);
+    edited();
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
-    change(initial);
-    Object.assign($("#notice"), {hidden: false, textContent: `The link's settings were ignored: ${error.message}.`});
+    replace(initial);
+    edited();
+    notify(`The link's settings were ignored: ${error.message}.`);
   }
 }
 
@@ -291,23 +344,28 @@ if (recorded) {
   draw();
 } else {
   $("#durations").append(
-    slider("Lease duration", " s", [1, 60], () => state.lease, value => { state.lease = value; }),
-    slider("Retry period", " s", [1, 10], () => state.retry, value => { state.retry = value; }),
-    slider("Replicas", "", [1, MOST_REPLICAS], () => state.rates.length, count =>
-      change({rates: Array.from({length: count}, (_, index) => state.rates[index] ?? [1, 1])})),
+    slider({label: "Lease duration", unit: " s", normal: [1, 60]},
+      () => state.lease, value => { state.lease = value; }),
+    slider({label: "Retry period", unit: " s", normal: [1, 10]},
+      () => state.retry, value => { state.retry = value; }),
+    slider({label: "Replicas", unit: "", normal: [1, MOST_REPLICAS]}, () => state.replicas, replicas => {
+      while (state.rates.length < replicas) state.rates.push([1, 1]);
+      change({replicas});
+    }),
   );
   for (const [name, settings] of Object.entries(EXAMPLES)) {
     const button = document.createElement("button");
     button.textContent = name;
-    button.addEventListener("click", () => change({...DEFAULTS, ...settings}));
+    button.addEventListener("click", () => { replace({...DEFAULTS, ...settings}); edited(); });
     updates.set(button, () => {
-      button.ariaPressed = String(JSON.stringify(state) === JSON.stringify({...DEFAULTS, ...settings}));
+      button.ariaPressed = String(toLink(simulated()) === toLink({...DEFAULTS, ...settings}));
     });
     $("#play").before(button);
   }
   $("#add").addEventListener("click", () => {
     const start = Math.floor(end * 0.6);
-    change({faults: [...state.faults, {kind: "cut", name: `c${Math.min(2, state.rates.length)}`, start, end: null}]});
+    change({faults: [...state.faults, {kind: "cut", name: `c${Math.min(2, state.replicas)}`, start, end: null}]});
+    edited();
   });
   addEventListener("hashchange", load);
   load();

@@ -202,7 +202,7 @@ def test_a_reload_of_an_unchanged_page_shows_the_rewritten_file(browser: Browser
 
 def test_a_link_shows_its_scenario_also_in_a_page_that_is_open(browser: Browser, tmp_path: Path) -> None:
     follow_link(browser, tmp_path / "page.html", "lease=15&retry=10&renew=5,20&rates=1/1,3/2&faults=paused:c2:40")
-    assert browser.run("state") == {
+    assert browser.run("simulated()") == {
         "lease": 15,
         "retry": 10,
         "deadlines": [5, 20],
@@ -289,3 +289,46 @@ def test_a_second_fault_on_a_replica_covers_no_label(browser: Browser, tmp_path:
         })"""
     )
     assert covered == [False, False]
+
+
+def slide(browser: Browser, label: str, *values: int) -> int:
+    """Move the first slider with this label to each value, as far as its range allows, and return where it stops."""
+    row = f"[...document.querySelectorAll('label')].find(row => row.firstChild.textContent === '{label}')"
+    slider = f"{row}.querySelector('input')"
+    for value in values:
+        browser.run(f"Object.assign({slider}, {{value: {value}}}).dispatchEvent(new Event('input'))")
+    return int(browser.run(f"{slider}.value"))
+
+
+def test_a_removed_replica_comes_back_with_its_faults_and_its_clock(browser: Browser, tmp_path: Path) -> None:
+    fragment = "lease=15&retry=2&renew=10,20&rates=1/1,3/2,4/5&faults=paused:c3:5-9,cut:c1:6-32,cut:c2:20"
+    follow_link(browser, tmp_path / "page.html", fragment)
+    before = summaries(browser)
+    slide(browser, "Replicas", 2, 1)
+    assert browser.run("location.hash").endswith("&rates=1/1&faults=cut:c1:6-32")
+    assert browser.run("document.querySelectorAll('#faults > *, #clocks > *').length") == 2
+    slide(browser, "Replicas", 2, 3)
+    assert (browser.run("location.hash"), summaries(browser)) == (f"#{fragment}", before)
+
+
+@pytest.mark.parametrize(
+    ("label", "value"),
+    [("Lease duration", 300), ("Renew deadline", 200), ("Retry period", 20), ("c1", 30), ("c2", 400)],
+)
+def test_a_slider_outside_its_normal_range_moves_both_ways_and_back(
+    browser: Browser, tmp_path: Path, label: str, value: int
+) -> None:
+    follow_link(browser, tmp_path / "page.html", "lease=300&retry=20&renew=200,400&rates=3/10,4/1")
+    assert slide(browser, label, value + 5) == value + 5
+    assert slide(browser, label, value - 5) == value - 5
+    slide(browser, label, 100 if label in ("c1", "c2") else 5)
+    browser.click("Add a fault")
+    assert slide(browser, label, value) == value
+
+
+def test_a_slider_cannot_make_a_scenario_too_long_for_a_link(browser: Browser, tmp_path: Path) -> None:
+    follow_link(browser, tmp_path / "page.html", "lease=5000")
+    assert slide(browser, "Lease duration", 5001, 9000) == 5001
+    assert "at most 7200 simulated seconds" in browser.run("document.body.innerText")
+    reload(browser)
+    assert browser.run("state.lease") == 5001
