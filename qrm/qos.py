@@ -165,6 +165,9 @@ def priority_of(
     is 300. The reason is that a pod that opts out keeps the `oom_score_adj` that the kubelet gave it, which is very low
     for a Guaranteed pod. By opting out, any Guaranteed pod could therefore outlive more important pods.
 
+    A node-critical pod gets `IGNORED` instead of its ceiling. Such a pod may be the node's network plugin, so a ceiling
+    must not take away the protection that the pod has from the kubelet.
+
     :param annotations: the pod's `metadata.annotations`
     :param ceiling: the highest priority that the pod may have; see `Ceilings`
     :param critical: whether the pod is static or has a system priority class
@@ -185,9 +188,9 @@ def priority_of(
         requested, source = default, annotations.get(LEVEL_KEY, "")
     automatic = parsed is None and (critical or node_critical or not (problem or LEVEL_KEY in annotations))
     needed = LAST if requested == IGNORED else requested
-    if needed <= ceiling:
+    if needed <= ceiling or (node_critical and requested == IGNORED):
         return Assignment(OomPriority(requested), automatic, problem)
     if source and not problem:
         problem = f"{source} needs a ceiling of {needed}, but the namespace has the ceiling {ceiling} (see --ceiling)"
     capped = min(default, ceiling) if parsed == IGNORED else ceiling
-    return Assignment(OomPriority(capped), automatic, problem)
+    return Assignment(OomPriority(IGNORED if node_critical else capped), automatic, problem)

@@ -81,9 +81,9 @@ class EvictionPolicy:
         if len(self._evictions) == MAX_EVICTIONS:
             return Hold(f"{MAX_EVICTIONS} pods were evicted within {WINDOW_SECONDS:.0f} s")
         order = [info for info in kubelet_order(pods) if info.priority_applies]
-        critical = [info for info in pods if info.critical and info.holds_memory and info.pod.priority != IGNORED]
-        first = min(order + critical, key=lambda info: info.pod.priority, default=None)
-        if first is None or not any(info.pod.priority > first.pod.priority for info in order):
+        critical = [info for info in pods if info.critical and info.holds_memory]
+        first = min(order + critical, key=_rank, default=None)
+        if first is None or not any(_rank(info) > _rank(first) for info in order):
             return Hold("no pod can be evicted in favor of a more important one")
         obstacle = self._obstacle(first, now)
         return Hold(f"{first} {obstacle}") if obstacle else first
@@ -122,3 +122,12 @@ class EvictionPolicy:
         ):
             return f"replaces a pod that was evicted less than {WINDOW_SECONDS:.0f} s ago"
         return ""
+
+
+def _rank(info: PodInfo) -> int:
+    """Return how important a pod is when the candidate is chosen.
+
+    Any tenant may use the class `system-node-critical`, with which a pod has no priority. Such a pod counts with its
+    ceiling, so that no more important pod is evicted to make room for it.
+    """
+    return info.pod.ceiling if info.pod.priority == IGNORED else info.pod.priority

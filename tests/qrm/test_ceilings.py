@@ -50,7 +50,10 @@ def pod(namespace: str, annotations: dict[str, str], priority_class: str = "", c
         ("tenant", asks("reclaimed", -300), "", -100, "oom_priority -300 needs a ceiling of 300"),
         ("tenant", asks("system", -300), "", 0, "oom_priority -300 needs a ceiling of 300"),
         ("tenant", {}, CLUSTER, 0, "protection as a critical pod needs a ceiling of 300"),
-        ("tenant", {}, NODE, 0, "protection as a critical pod needs a ceiling of 300"),
+        ("tenant", {}, NODE, IGNORED, ""),
+        ("tenant", asks("shared", -300), NODE, IGNORED, ""),
+        ("tenant", asks("system", 250), NODE, IGNORED, "oom_priority 250 needs a ceiling of 250"),
+        ("tenant", asks("reclaimed", -80), NODE, -80, ""),
         ("tenant", {"kubernetes.io/config.source": "file"}, "", 0, ""),  # any pod can have this annotation
         ("tenant", {MIRROR_KEY: "hash"}, "", LAST, ""),
         ("shop", asks("dedicated", 150), "", 150, ""),
@@ -78,7 +81,7 @@ def test_the_priority_of_a_pod_is_capped_by_the_ceiling_of_its_namespace(
 @given(
     st.sampled_from([level.name.lower() for level in QoSLevel] + ["gold"]),
     st.one_of(st.none(), st.sampled_from([LAST, IGNORED]), st.integers(-400, 400), st.text()),
-    st.sampled_from(["", CLUSTER, NODE]),
+    st.sampled_from(["", CLUSTER]),
     st.integers(-100, LAST - 1),
 )
 def test_nothing_lets_a_pod_exceed_its_ceiling_or_leave_the_order(

@@ -92,6 +92,13 @@ def test_a_shortage_that_evictions_do_not_end_does_not_empty_the_node() -> None:
     assert policy.choose(pods, WINDOW_SECONDS) == pods[1]
 
 
+@pytest.mark.parametrize(("ceiling", "evicted"), [(-50, False), (-10, True), (0, True)])
+def test_only_pods_up_to_the_ceiling_of_a_node_critical_pod_are_evicted_beside_it(ceiling: int, evicted: bool) -> None:
+    pod = Pod("calico-system", "calico-node", "1", critical=True, node_critical=True, ceiling=ceiling)
+    calico = PodInfo(pod=pod, used=1 << 30, class_value=2_000_001_000)
+    assert (EvictionPolicy().choose([WEB, CACHE, calico], 0) == CACHE) == evicted
+
+
 def test_after_a_rejection_no_other_pod_is_tried_even_of_the_same_priority() -> None:
     policy, pods = EvictionPolicy(), [WEB, CACHE, REPORT, info("twin", -80, 50)]
     assert policy.rejected(REPORT, 0)
