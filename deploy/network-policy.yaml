@@ -1,4 +1,4 @@
-# Without it, every pod of the cluster can read the status page. The node of the pod can always connect, so probes and
+# Without it, every pod of the cluster can read the metrics. The node of the pod can always connect, so probes and
 # `kubectl port-forward` work.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -33,6 +33,9 @@ from workqueue.fork import after_fork, disown_socket
 Check = Callable[[], str | None]
 _log = logging.getLogger(__name__)
 _TEXT = "text/plain; charset=utf-8"
+_METRICS = "/metrics"
+# Not the whole loopback network, because Istio forwards the requests of other pods from 127.0.0.6.
+_LOCALHOST = ("127.0.0.1", "::1", "::ffff:127.0.0.1")
 _LIMITS = Limits(connections=256, buffered_bytes=8 << 20, request_seconds=5.0, grace_seconds=0.3)
 
 
@@ -49,6 +52,12 @@ class Response:
     content_type: str = _TEXT
     headers: Mapping[str, str] = field(default_factory=dict)
 
+
+_NOT_PUBLIC = Response(
+    403,
+    b"This page has no login, so it answers only on localhost, as through kubectl port-forward.\n"
+    b"To serve it to all clients, pass --public-pages, or public_pages=True to the Manager.\n",
+)
 
 Page = Callable[[Message], Response]
 """Answers a GET request, given its headers. Called on an HTTP thread."""
@@ -100,7 +109,8 @@ def _run(title: str, checks: Mapping[str, Check], excluded: frozenset[str], verb
 class HealthServer:
     """Serves health checks and metrics on a background thread, with one more thread per request.
 
-    `pages` maps URL paths to additional pages. Checks and pages may be added while the server is running.
+    `pages` maps URL paths to additional pages. Checks and pages may be added while the server is running. Unless
+    `public_pages` is true, only clients on localhost get these pages.
     """
 
     def __init__(
@@ -109,14 +119,16 @@ class HealthServer:
         groups: Mapping[str, Mapping[str, Check]],
         registry: CollectorRegistry,
         pages: dict[str, Page] | None = None,
+        *,
+        public_pages: bool = False,
     ) -> None:
         try:
             self._host, self._port = parse_address(address)
         except ValueError as error:
             raise ValueError(f"http: {error}") from None
         self._groups = groups
-        self._registry = registry
-        self._pages: Mapping[str, Page] = ChainMap({"/metrics": self._metrics}, {} if pages is None else pages)
+        self._registry, self._public_pages = registry, public_pages
+        self._pages: Mapping[str, Page] = ChainMap({_METRICS: self._metrics}, {} if pages is None else pages)
         self._server: _Server | None = None
         self._thread: threading.Thread | None = None
 
@@ -147,10 +159,12 @@ class HealthServer:
             self._thread.join()
             self._server = self._thread = None
 
-    def respond(self, target: str, headers: Message) -> Response:
-        """Return the response to a GET request for `target`."""
+    def respond(self, target: str, headers: Message, peer: str) -> Response:
+        """Return the response to a GET request for `target` that has come from the IP address `peer`."""
         path = urlsplit(target).path
         if path in self._pages:
+            if not (self._public_pages or path == _METRICS or peer in _LOCALHOST):
+                return _NOT_PUBLIC
             try:
                 return self._pages[path](headers)
             except Exception:  # noqa: BLE001 - on any failure, log the reason and still answer the client
@@ -172,7 +186,7 @@ class _Server(ThreadingTCPServer):
     block_on_close = False  # a check that hangs must not delay the shutdown
 
     def __init__(
-        self, listener: socket.socket, respond: Callable[[str, Message], Response], pages: Container[str]
+        self, listener: socket.socket, respond: Callable[[str, Message, str], Response], pages: Container[str]
     ) -> None:
         super().__init__(listener.getsockname(), _Handler, bind_and_activate=False)
         self.socket.close()
@@ -196,7 +210,7 @@ class _Server(ThreadingTCPServer):
         try:
             with self._lock:
                 self._connections.enter(client, Phase.ACTIVE, time.monotonic())
-            reply = self._respond(target, headers)
+            reply = self._respond(target, headers, client.getpeername()[0])
             with self._lock:
                 _disconnect(self._connections.send(client, len(reply.body), time.monotonic()))
             return reply

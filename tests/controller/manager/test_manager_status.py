@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import sys
 import time
+from contextlib import closing
 from email.message import Message
+from http.client import HTTPConnection
 from typing import Any
 
 import pytest
@@ -84,12 +87,46 @@ def test_a_manager_serves_further_pages(run: RunManager) -> None:
     assert http_get(f"http://{address}/other")[0] == 404
 
 
+@pytest.mark.parametrize(
+    ("peer", "is_public", "status"),
+    [
+        ("127.0.0.1", False, 200),
+        ("::1", False, 200),
+        ("::ffff:127.0.0.1", False, 200),
+        ("10.244.1.7", False, 403),
+        ("127.0.0.6", False, 403),
+        ("10.244.1.7", True, 200),
+    ],
+)
+def test_pages_answer_only_on_localhost_but_probes_and_metrics_everywhere(
+    peer: str, is_public: bool, status: int
+) -> None:
+    pages = {"/": lambda headers: Response(200, b"jobs")}
+    server = HealthServer(":0", {"healthz": {}}, CollectorRegistry(), pages, public_pages=is_public)
+    assert [server.respond(path, Message(), peer).status for path in ("/", "/healthz", "/metrics")] == [
+        status,
+        200,
+        200,
+    ]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs a second loopback address")
+@pytest.mark.parametrize(("is_public", "text"), [(False, "--public-pages"), (True, "jobs")])
+def test_a_client_at_another_address_is_told_the_option(run: RunManager, is_public: bool, text: str) -> None:
+    manager = Manager(FakeClient(), name="m", public_pages=is_public)
+    manager.add_page("/", lambda headers: Response(200, b"jobs"))
+    run(manager)
+    with closing(HTTPConnection(eventually(lambda: manager.http_address), source_address=("127.0.0.6", 0))) as client:
+        client.request("GET", "/", headers={"X-Forwarded-For": "127.0.0.1"})
+        assert text in client.getresponse().read().decode()
+
+
 def test_a_page_that_fails_is_answered_and_logged(caplog: pytest.LogCaptureFixture) -> None:
     def broken(headers: Message) -> Response:
         raise ForbiddenError("no")
 
     server = HealthServer("127.0.0.1:0", {}, CollectorRegistry(), {"/": broken})
-    assert server.respond("/", Message()).status == 500
+    assert server.respond("/", Message(), "127.0.0.1").status == 500
     assert "cannot serve /" in caplog.text
 
 
