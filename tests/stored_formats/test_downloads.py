@@ -16,12 +16,12 @@ from pysedna.sedna.downloader.web import WebSource
 SAMPLES = Path(__file__).parent / "samples/8393b4c1/downloader"
 
 
-def download(folder: Path, revision: str, *, is_asked: bool) -> dict[str, str]:
+def download(folder: Path, revision: str, *options: str, is_asked: bool) -> dict[str, str]:
     """Run the downloader of a pod, and return the pod's files. In the sample, v1 last worked and v2 is on trial."""
     url, paths = f"http://127.0.0.1:18393/{revision}.pb", [str(folder / each) for each in ("cache", "files", "state")]
     down = UnavailableError(Failure.INCOMPLETE, "the server is down")
     with mock.patch.object(WebSource, "look_up", side_effect=down) as look_up, mock.patch.dict(os.environ):
-        assert main([url, *paths, "--worker", "edge", "--revision", revision, "--keep", "v1"]) == 0
+        assert main([url, *paths, "--worker", "edge", "--revision", revision, "--keep", "v1", *options]) == 0
     assert look_up.called == is_asked
     return {each.name: each.read_text() for each in (folder / "files").iterdir()}
 
@@ -39,6 +39,10 @@ def test_the_revision_that_last_worked_gets_its_files_without_asking_the_server(
 
 def test_a_complete_download_stands_in_for_the_server(node: Path) -> None:
     assert download(node, "v2", is_asked=True) == {"v2.pb": "weights 2\n"}
+
+
+def test_a_download_without_an_edition_still_stands_in_for_its_own_worker(node: Path) -> None:
+    assert download(node, "v2", "--edition=uid", is_asked=True) == {"v2.pb": "weights 2\n"}
 
 
 def test_a_pod_that_starts_again_keeps_its_own_copy(tmp_path: Path) -> None:

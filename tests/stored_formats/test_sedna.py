@@ -21,7 +21,7 @@ from pysedna.sedna.edge.node import Send
 from pysedna.sedna.jobs import incremental_learning
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.testing import FakeClient
-from tests.sedna.jobs import world
+from tests.sedna.jobs import repairs, world
 from tests.sedna.jobs.kinds import JOB_KINDS
 from tests.sedna.jobs.learning_scene import LearningScene
 from tests.sedna.jobs.rollouts.fleet import Fleet, crash, models
@@ -163,15 +163,17 @@ def test_a_learning_job_finishes_its_round_and_its_objects_keep_their_identity_o
     assert scene.ledger == ledger
 
 
-def test_a_new_inference_pod_gets_the_original_that_an_earlier_manager_has_recorded(
-    monkeypatch: pytest.MonkeyPatch,
+def test_a_new_inference_pod_repairs_the_deployment_that_an_earlier_manager_has_recorded(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     scene = LearningScene(monkeypatch.setattr)
     scene.cluster = world.Cluster(objects=sample("deployed-original"))
     scene.manager = world.HandManager(scene.cluster, [incremental_learning.setup], recorder=scene.recorder)
     scene.restart_manager()
     scene.until(lambda: "a-inference-0" in scene.pods(), 60)
-    assert "/output/train/1/model.pb" in str(scene.pods()["a-inference-0"]["spec"]["volumes"])
+    copy = repairs.deploy(tmp_path, "/output/train/1/model.pb", "/models/deployed.pb")
+    repairs.run_repair(scene.pods()["a-inference-0"], tmp_path)
+    assert copy.read_bytes() == repairs.TRAINED
 
 
 def test_the_objects_in_a_ledger_are_deleted_from_their_node_if_the_cluster_no_longer_has_them() -> None:

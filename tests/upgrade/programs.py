@@ -81,11 +81,12 @@ class Version:
         self.kubectl("wait", "crds", "--all", "--for=condition=Established")
 
     @contextmanager
-    def running(self) -> Iterator[Mapping[str, Process]]:
+    def running(self, edge_port: int) -> Iterator[Mapping[str, Process]]:
         """Run all programs, and stop them with SIGTERM as a kubelet would."""
+        edge = f"--edge=127.0.0.1:{edge_port}", "--edge-any-client"
         with ExitStack() as stack:
             processes = {name: self._start(stack, name, f"{name}-system", "run", f"{name}.py") for name in OPERATORS}
-            processes["sedna"] = self._start(stack, "pysedna-manager", "pysedna-system", "manager")
+            processes["sedna"] = self._start(stack, "pysedna-manager", "pysedna-system", "manager", *edge)
             yield processes
             for process in processes.values():
                 process.popen.terminate()

@@ -15,8 +15,11 @@ import pytest
 from informers import Object
 from pysedna.testing import LocalCluster
 from tests.controller.children.markers import MARKER
+from tests.sedna.jobs import repairs
 from tests.support.kubectl import Kubectl
+from tests.support.ports import reserve_port
 from tests.support.waiting import eventually
+from tests.upgrade.learning import COPY, ORIGINAL, Learning
 from tests.upgrade.programs import Version, versions
 from tests.upgrade.scene import (
     BUDGET,
@@ -27,6 +30,7 @@ from tests.upgrade.scene import (
     NEXT_MODEL,
     NODES,
     OTHER_FINALIZER,
+    POD,
     REPLICA_SET,
     SITES,
     WORKLOADS,
@@ -57,6 +61,7 @@ class Upgrade:
     before: State
     after: State
     created_jobs: list[str]
+    inference_pod: Object
 
 
 def wait_until_empty(remaining: Callable[[], list[str]], what: str) -> None:
@@ -71,13 +76,17 @@ def wait_until_empty(remaining: Callable[[], list[str]], what: str) -> None:
     eventually(is_empty, what, interval=0.5, retry_on=(LookupError, OSError))
 
 
-def create_state(old: Version, scene: Scene) -> None:
+def create_state(old: Version, scene: Scene) -> Object:
+    """Return the pod that serves a deployed model."""
     old.install()
     scene.create()
-    with old.running() as processes:
+    (learning := Learning(scene.client)).create()
+    with reserve_port() as port, old.running(port) as processes:
+        inference_pod = learning.deploy(port)
         wait_until_empty(lambda: scene.unreconciled(processes) or scene.unsettled(), "the old version converges")
         scene.client.resource(MODEL).patch("fleet/shared", {"spec": {"url": NEXT_MODEL}})
         eventually(scene.updated_workers, "the old version updates the first site")
+    return inference_pod
 
 
 @pytest.fixture(scope="module")
@@ -99,18 +108,18 @@ def upgrade(exported: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterato
         old, new = versions(exported, folder, Kubectl(cluster.kubeconfig, folder))
         scene, steps = Scene(cluster.client, exported / "examples"), Steps(old)
         steps.write_old_programs()
-        create_state(old, scene)
+        inference_pod = create_state(old, scene)
         before, resource_version = State.of(scene), cluster.client.resource(JOB).list().resource_version
         assert len(before.updated_workers) < len(SITES), "the rollout has ended before the old version has stopped"
 
         steps.before_upgrade()
         new.install()
-        with new.running() as processes:
+        with reserve_port() as port, new.running(port) as processes:
             wait_until_empty(lambda: scene.unreconciled(processes), "the new version reconciles every object")
             steps.after_upgrade()
             eventually(lambda: len(scene.updated_workers()) == len(SITES), "the rollout goes on", interval=0.5)
             wait_until_empty(lambda: scene.unreconciled(processes) or scene.unsettled(), "the new version converges")
-            yield Upgrade(scene, before, State.of(scene), scene.jobs_created_since(resource_version))
+            yield Upgrade(scene, before, State.of(scene), scene.jobs_created_since(resource_version), inference_pod)
 
 
 def test_no_job_runs_again(upgrade: Upgrade) -> None:
@@ -151,6 +160,17 @@ def test_the_rollout_ends_and_replaces_each_worker_once(upgrade: Upgrade) -> Non
     deployments = [each for each in after.fleet if each.kind == "Deployment"]
     revisions = Counter(each.annotations["deployment.kubernetes.io/revision"] for each in deployments)
     assert revisions == {"2": len(SITES)}
+
+
+def test_a_deployed_model_keeps_its_worker_and_the_next_pod_repairs_its_file(upgrade: Upgrade, tmp_path: Path) -> None:
+    client, old = upgrade.scene.client, upgrade.inference_pod
+    learning = Learning(client)
+    assert learning.next_inference_pod().uid == old.uid
+    client.resource(POD).delete(old.key)
+    copy = repairs.deploy(tmp_path, ORIGINAL, COPY)
+    repairs.run_repair(learning.next_inference_pod(after=old).to_dict(), tmp_path)
+    # The first releases have not recorded which file they deployed.
+    assert copy.read_bytes() == (repairs.TRAINED if learning.has_recorded_original() else repairs.DAMAGED)
 
 
 def test_every_object_can_be_deleted_with_its_children_except_the_password_of_a_volume(upgrade: Upgrade) -> None:

@@ -74,7 +74,7 @@ def _accounts(context: click.Context, option: click.Parameter, values: tuple[str
     "--downloader-image",
     metavar="IMAGE",
     show_default="pysedna-downloader",
-    help="Image of the init containers that download models and data for workers.",
+    help="Image of the init containers that download models and data, and repair deployed models.",
 )
 @host_paths_option
 @click.option(

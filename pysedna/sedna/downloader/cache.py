@@ -76,11 +76,13 @@ class Cache:
         self.lock_file = self.directory / "lock"
         self.lock_file.touch()
 
-    def complete_listings(self) -> list[Listing]:
+    def complete_listings(self, *, own: bool = False) -> list[Listing]:
         """Return the file lists of all finished downloads of any worker, in the order in which a pod should try them.
 
         The lists for this worker's revision come first. Otherwise the most recently used list comes first, but kept
         lists come last, because keeping renews a lease although no pod has used its files.
+
+        :param own: leave out the downloads of other workers.
         """
 
         def rank(lease: Path) -> tuple[bool, bool, float]:
@@ -88,7 +90,8 @@ class Cache:
             return not is_for_this_revision, lease.suffix == _KEPT, -lease.stat().st_mtime
 
         with _locked(self.lock_file):
-            return _listings(sorted((lease for lease in self._leases.iterdir() if lease.suffix != _PENDING), key=rank))
+            leases = self._leases.glob(f"{self._worker}-*" if own else "*")
+            return _listings(sorted((lease for lease in leases if lease.suffix != _PENDING), key=rank))
 
     def kept_listings(self) -> list[Listing]:
         """Return the file list that is kept for this worker's revision, if any.

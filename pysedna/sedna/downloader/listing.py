@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import os
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Annotated, BinaryIO, Protocol, TypeVar
@@ -95,9 +95,9 @@ class Listing(msgspec.Struct, frozen=True, omit_defaults=True):
         """Return the listing of a source that has neither revisions nor commits."""
         return cls(source, "", "0" * 40, tuple(files))
 
-    def answers(self, source: str, revision: str) -> bool:
-        """Return whether this listing was made for the given source and revision."""
-        return self.source == source and revision in (self.revision, self.commit)
+    def answers(self, sources: Collection[str], revision: str) -> bool:
+        """Return whether this listing was made for one of the given sources, and for the revision."""
+        return self.source in sources and revision in (self.revision, self.commit)
 
 
 def checked_path(path: str) -> str:

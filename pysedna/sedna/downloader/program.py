@@ -70,7 +70,7 @@ def download(open_source: Callable[[], Source | None], cache: Cache, copy: PodCo
     """Put the files of a source into the pod's volume. Raises DownloadError or OSError.
 
     :param open_source: returns the source, or None if there is nothing to download.
-    :param edition: an earlier download can stand in for an unavailable source only if it had the same edition.
+    :param edition: an earlier download can stand in for an unavailable store only if it had the same edition.
     """
     # The pod may already have a complete copy, because a kubelet runs a pod's init containers again after the node has
     # rebooted. Keep that copy, so that the pod needs no network, and its files do not change if the source has changed.
@@ -93,12 +93,16 @@ def download(open_source: Callable[[], Source | None], cache: Cache, copy: PodCo
 
 
 def _use_source(source: Source, cache: Cache, copy: PodCopy, edition: str) -> Report:
-    identity = fingerprint(source.identity, edition) if edition else source.identity
+    of_edition = fingerprint(source.identity, edition) if edition else source.identity
+    # Only a hub has revisions. Every job may use an earlier download from a hub, because the report then says so.
+    identity = source.identity if source.revision else of_edition
     try:
         listing = replace(source.look_up(), source=identity, edition=edition)
     except UnavailableError as error:
         _log(f"{error}; looking for an earlier download")
-        earlier = (each for each in cache.complete_listings() if each.answers(identity, source.revision))
+        earlier = [each for each in cache.complete_listings() if each.answers((identity, of_edition), source.revision)]
+        # A download without an edition does not tell its job, so only the worker that holds its lease gets it.
+        earlier += [each for each in cache.complete_listings(own=True) if each.answers([source.identity], "")]
         if (installed := _install_cached(earlier, cache, copy)) is None:
             raise DownloadError(error.failure, f"{error}, and the node has no usable copy") from None
         _log("using an earlier download, which may be outdated")
@@ -176,7 +180,7 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--worker", help="the cache keeps the last download of each worker; by default, of each URL")
     parser.add_argument("--revision", default="", help="identifies the worker's pod template")
     parser.add_argument("--keep", default="", help="the revision that last worked, whose download stays in the cache")
-    parser.add_argument("--edition", default="", help="changes whenever the files at the URL are overwritten")
+    parser.add_argument("--edition", default="", help="identifies the job, and changes when it overwrites the files")
     parser.add_argument("--report", type=Path, help="the file for the termination message of a download from a hub")
     given = parser.parse_args(arguments)
     if not (parse_hub_url(given.url) or _URL.match(given.url) or (given.index and given.url.startswith("/"))):

@@ -129,6 +129,13 @@ def test_an_earlier_download_is_used_while_the_hub_is_unreachable(hub: FakeHub, 
     assert node.start("first") == b"one", "after a reboot, a pod still has its own copy"
 
 
+def test_a_new_job_gets_the_download_of_another_job_while_the_hub_is_unreachable(hub: FakeHub, node: Node) -> None:
+    assert program.main([*node.arguments("first", URL, "first"), "--edition=1"]) == 0
+    hub.status = 503
+    assert program.main([*node.arguments("second", URL, "second"), "--edition=2"]) == 0
+    assert node.report("second") == Report(hub.revisions["main"], is_offline=True)
+
+
 def test_a_restored_download_reports_its_commit_although_the_branch_has_moved(hub: FakeHub, node: Node) -> None:
     commit = hub.revisions["main"]
     program.main([*node.arguments("old"), "--revision=A"])

@@ -57,7 +57,8 @@ def test_the_kept_download_survives_all_attempts_and_is_restored_without_a_reque
     worker.start("a", first)
     assert [worker.start(model, f"revision={model} keep=A") for model in "bcd"] == ["b", "c", "d"]
     worker.web.status = 404
-    assert worker.start("e", "revision=E keep=A edition=2") == Failure.NOT_FOUND
+    options = f"--worker={worker.web.url}", "--revision=E", "--keep=A"
+    assert worker.site.start("e", f"{worker.web.url}?other", *options) == Failure.NOT_FOUND
     assert worker.cached() == "ad"
     worker.web.status, worker.web.requests = None, []
     assert [worker.start("e", pod) for pod in ("revision=A keep=Z", "revision=A", first)] == ["a", "a", "a"]

@@ -136,6 +136,15 @@ def test_without_the_server_a_pod_gets_the_earlier_download_of_exactly_its_url(
     assert "s3cret" not in "".join(capfd.readouterr())
 
 
+@pytest.mark.parametrize("earlier", [[], ["--edition=old"]])
+def test_without_the_server_a_new_job_gets_no_download_of_another_job(
+    web: WebServer, site: Site, earlier: list[str]
+) -> None:
+    site.start("first", web.url, "--worker=first", *earlier)
+    web.status = 404
+    assert site.start("second", web.url, "--worker=second", "--edition=new") == Failure.NOT_FOUND
+
+
 def test_without_the_server_a_pod_gets_no_download_of_an_earlier_edition(web: WebServer, site: Site) -> None:
     site.start("first", web.url, "--edition=1")
     web.status = 503

@@ -66,7 +66,8 @@ class Version(Base, frozen=True, kw_only=True, forbid_unknown_fields=True):
 class ResolvedReferences:
     """The referenced Models, Datasets and Secrets that exist, by name, and the manager's options for storage.
 
-    For a Secret, only the annotations are stored.
+    For a Secret, only the annotations are stored. Each pair in `repairs` has two files of the node: a trained model,
+    and the file of a Model that it has overwritten.
     """
 
     models: Mapping[str, Model | Problem] = field(default_factory=dict)
@@ -74,6 +75,7 @@ class ResolvedReferences:
     secrets: Mapping[str, Annotations] = field(default_factory=dict)
     host_paths: HostPaths = DEFAULT_HOST_PATHS
     downloader: Downloader = field(default_factory=Downloader)
+    repairs: Sequence[tuple[str, str]] = ()
 
     def without_cache(self) -> ResolvedReferences:
         """Return these references for pods that do not mount the model cache of their node."""

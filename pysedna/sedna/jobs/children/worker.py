@@ -68,7 +68,8 @@ class Worker:
         spec, list only the other values here. Sedna's own kinds do that, so that a new version or option of the manager
         restarts no worker.
     :param edition: a value that changes whenever the job overwrites the files that the worker downloads. If a server is
-        unreachable, a new pod uses the node's earlier download only if that download had the same edition.
+        unreachable, a new pod uses the node's earlier download only if that download had the same edition. By default,
+        the edition is the UID of the job.
     :param deployed: the time at which a learning job deployed the model that this worker serves.
     :param autoscaling: the limits of a HorizontalPodAutoscaler for the worker's Deployment.
     :param coordinates: this worker needs all other workers whenever it starts, like the aggregation worker of a

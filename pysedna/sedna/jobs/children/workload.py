@@ -25,6 +25,7 @@ from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.pods import bare_pod, pod_template, with_defaults
 from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
 from pysedna.sedna.jobs.children.references import ResolvedReferences, Version, storage_of
+from pysedna.sedna.jobs.children.repairs import with_repairs
 from pysedna.sedna.jobs.children.services import service
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.worker import Worker
@@ -186,7 +187,7 @@ def manifests(
         if isinstance(storage, Problem):
             problems[workload.name] = storage
             continue
-        children[workload.kind][workload.name] = _manifest(job, workload, storage)
+        children[workload.kind][workload.name] = _manifest(job, workload, storage, found)
     return children, problems
 
 
@@ -199,7 +200,8 @@ def template_of(job: Job[Any], workload: Workload, found: ResolvedReferences) ->
 def cache_user(job: Job[Any], workload: Workload) -> CacheUser:
     """Return how a worker uses the node's cache. The name stays the same when the job is edited."""
     worker, revision = workload.worker, "" if workload.keep is None else workload.spec_hash
-    return CacheUser(f"{job.kind}/{job.name}/{worker.type}", worker.edition, revision, workload.keep or "")
+    edition = worker.edition or job.uid
+    return CacheUser(f"{job.kind}/{job.name}/{worker.type}", edition, revision, workload.keep or "")
 
 
 def _own_labels(job: Job[Any], workload: Workload) -> dict[str, str]:
@@ -221,10 +223,10 @@ def _template(job: Job[Any], workload: Workload, storage: Storage) -> Mapping[st
     )
 
 
-def _manifest(job: Job[Any], workload: Workload, storage: Storage) -> dict[str, Any]:
+def _manifest(job: Job[Any], workload: Workload, storage: Storage, found: ResolvedReferences) -> dict[str, Any]:
     worker, template = workload.worker, _template(job, workload, storage)
     if workload.kind == POD:
-        return bare_pod(job, workload.name, template)
+        return with_repairs(bare_pod(job, workload.name, template), found)
     recreate = workload.is_recreated(job)
     return deployment(
         job,

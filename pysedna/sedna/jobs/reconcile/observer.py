@@ -74,7 +74,8 @@ class Observer(Generic[S]):
             return too_large
         workloads = workloads_of(job, workers, self._lifecycle.workload_kind)
         cached_for = job.namespace if options.host_paths.allowed else None
-        found = replace(found, downloader=Downloader(options.downloader_image, cached_for))
+        downloader = Downloader(options.downloader_image, cached_for)
+        found = replace(found, downloader=downloader, repairs=self._lifecycle.repairs(job, found))
         snapshot = with_inputs(
             JobSnapshot(
                 job,
