@@ -238,39 +238,83 @@ function toLink({lease, retry, deadlines, rates, faults}) {
   return `#lease=${lease}&retry=${retry}&renew=${deadlines}&rates=${clocks}&faults=${periods}`;
 }
 
+function check(valid, expected) {
+  if (!valid) throw new RangeError(`expected ${expected}`);
+}
+
+function parseSeconds(text) {
+  check(/^[1-9]\d*$/.test(text), "whole seconds above 0");
+  return Number(text);
+}
+
+function parseRate(text) {
+  const [rate, unit] = text.match(/^(\d{1,100})\/(\d{1,100})$/)?.slice(1).map(Number) ?? [];
+  check(0.1 <= rate / unit && rate / unit <= 10, "a fraction from 1/10 to 10/1");
+  return [rate, unit];
+}
+
+function parseFault(text, replicas) {
+  const match = text.match(/^(cut|paused):(c[1-9]):(\d+)(?:-(\d+))?$/);
+  check(match, "a fault such as cut:c1:6-32 or paused:c2:40");
+  const [, kind, name, start, end] = match;
+  const fault = {kind, name, start: Number(start), end: end ? Number(end) : null};
+  check(numberOf(name) <= replicas, "a replica that has a rate");
+  check(fault.start < (fault.end ?? Infinity), "a fault that starts before it ends");
+  return fault;
+}
+
 /**
- * Return the settings in a fragment. Settings that the fragment does not mention are taken from `defaults`.
- * Throw a RangeError that says what was expected if a setting is invalid.
+ * Return the `settings` in a fragment, and a list of the `problems` with it.
+ * Each value is checked on its own. Missing settings and invalid durations are taken from `defaults`, and an invalid
+ * fault is left out, so a typo costs no other value.
  */
 function fromLink(fragment, defaults) {
   const [given, fallback] = [fragment, toLink(defaults)].map(link => new URLSearchParams(link.slice(1)));
+  const problems = [];
+  // Start with the shortest scenario, so that no value is rejected as too long because of a default that it replaces.
+  let settings = {lease: 1, retry: 1, deadlines: [1, 1], rates: [], faults: []};
 
-  function check(valid, expected) {
-    if (!valid) throw new RangeError(`expected ${expected}`);
+  function report(key, message, text) {
+    problems.push(`${key}: ${message}, got "${text.length > 40 ? `${text.slice(0, 40)}…` : text}".`);
   }
-  /** Return the groups that `pattern` matches in each item of a comma-separated setting. */
-  function items(key, pattern, [fewest, most], expected) {
-    const text = given.get(key) ?? fallback.get(key);
-    const matches = text ? text.split(",").map(item => item.match(pattern)) : [];
-    check(fewest <= matches.length && matches.length <= most && matches.every(Boolean), `${expected} for "${key}"`);
-    return matches.map(match => match.slice(1));
+  /** Set `field` to the result of `parse` for the first of the `texts` that is valid. */
+  function take(key, field, texts, parse) {
+    for (const text of texts) {
+      try {
+        const next = {...settings, [field]: parse(text)};
+        check(lengthOf(next) <= LONGEST, `a scenario of at most ${LONGEST} simulated seconds`);
+        settings = next;
+        return;
+      } catch (error) {
+        if (!(error instanceof RangeError)) throw error;
+        report(key, error.message, text);
+      }
+    }
   }
-  const seconds = (key, count, expected) => items(key, /^([1-9]\d*)$/, [count, count], expected).flat().map(Number);
+  /** Return the items of a comma-separated setting, up to the `most` that it may have. */
+  function items(key, most) {
+    const all = (given.get(key) ?? fallback.get(key)).split(",");
+    if (all.length > most) report(key, `expected at most ${most} items`, all.slice(most).join());
+    return all.slice(0, most);
+  }
 
-  const [lease] = seconds("lease", 1, "whole seconds above 0"), [retry] = seconds("retry", 1, "whole seconds above 0");
-  const deadlines = seconds("renew", 2, "two deadlines such as 10,20");
-  const rates = items("rates", /^(\d{1,100})\/(\d{1,100})$/, [1, MOST_REPLICAS],
-    `1 to ${MOST_REPLICAS} fractions such as 3/2`).map(rate => rate.map(Number));
-  const faults = items("faults", /^(cut|paused):(c[1-9]):(\d+)(?:-(\d+))?$/, [0, MOST_FAULTS],
-    `at most ${MOST_FAULTS} items such as cut:c1:6-32`)
-    .map(([kind, name, start, end]) => ({kind, name, start: Number(start), end: end ? Number(end) : null}));
-
-  check(rates.every(([rate, unit]) => 0.1 <= rate / unit && rate / unit <= 10), "rates from 1/10 to 10");
-  check(faults.every(({name}) => Number(name.slice(1)) <= rates.length), "a rate for each replica that has a fault");
-  check(faults.every(({start, end}) => start < (end ?? Infinity)), "faults that start before they end");
-  const limit = limitOf({lease, retry, renew: Math.max(...deadlines), rates, faults});
-  check(limit <= LONGEST, `a scenario of at most ${LONGEST} simulated seconds`);
-  return {lease, retry, deadlines, rates, faults};
+  for (const key of ["lease", "retry"]) take(key, key, [...given.getAll(key), fallback.get(key)], parseSeconds);
+  const deadlines = items("renew", 2);
+  defaults.deadlines.forEach((deadline, index) => {
+    const texts = [deadlines[index] ?? "", String(deadline)];
+    take("renew", "deadlines", texts, text => settings.deadlines.with(index, parseSeconds(text)));
+  });
+  // The position of a rate names its replica, so an invalid rate is replaced and not left out.
+  for (const rate of items("rates", MOST_REPLICAS)) {
+    take("rates", "rates", [rate, "1/1"], text => [...settings.rates, parseRate(text)]);
+  }
+  for (const fault of items("faults", MOST_FAULTS).filter(Boolean)) {
+    take("faults", "faults", [fault], text => [...settings.faults, parseFault(text, settings.rates.length)]);
+  }
+  for (const key of given.keys()) {
+    if (!fallback.has(key)) report("setting", `expected one of ${[...fallback.keys()].join(", ")}`, key);
+  }
+  return {settings, problems};
 }
 
 /** Put changed settings into the address. An unchanged page has none, so a reload shows a file that was rewritten. */
@@ -287,17 +331,14 @@ function save() {
   }
 }
 
-/** Show the settings in the address. If they are invalid, say so and show the settings that the page was made with. */
+/** Show the settings in the address. The address stays as it is, so that the user can correct a typo in it. */
 function load() {
-  try {
-    replace(location.hash ? fromLink(location.hash, initial) : initial);
-    edited();
-  } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
-    replace(initial);
-    edited();
-    notify(`The link's settings were ignored: ${error.message}.`);
-  }
+  const {settings, problems} = location.hash ? fromLink(location.hash, initial) : {settings: initial, problems: []};
+  clearTimeout(nextSave);
+  replace(settings);
+  const more = problems.length > 3 ? ["There are more problems."] : [];
+  notify(problems.length ? ["Parts of the address were ignored.", ...problems.slice(0, 3), ...more].join(" ") : "");
+  draw();
 }
 
 // -- time -------------------------------------------------------------------------------------------------------------

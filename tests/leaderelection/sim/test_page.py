@@ -263,11 +263,58 @@ def test_a_link_with_bad_settings_gives_a_working_page_and_says_so(
     browser: Browser, tmp_path: Path, fragment: str
 ) -> None:
     follow_link(browser, tmp_path / "page.html", fragment)
-    assert "The link's settings were ignored: expected" in browser.run("document.body.innerText")
-    assert summaries(browser)[0] == CUT.run().timeline().summary()
+    assert "Parts of the address were ignored" in browser.run("document.body.innerText")
+    assert all(summaries(browser))
     browser.click("Pause")
     assert "more than one leader for 18 s" in summaries(browser)[0]
     assert "ignored" not in browser.run("document.body.innerText")
+
+
+GOOD_LINK = "lease=30&retry=3&renew=12,40&rates=4/5,3/2&faults=cut:c1:6-50,paused:c2:9-12"
+
+
+@pytest.mark.parametrize(
+    ("part", "typo", "instead"),
+    [
+        ("lease=30", "lease=3o", "lease=15"),
+        ("lease=30", "leese=30", "lease=15"),
+        ("lease=30", "lease=30000", "lease=15"),
+        ("retry=3", "retry=0", "retry=2"),
+        ("renew=12,", "renew=l2,", "renew=10,"),
+        ("renew=12,40", "renew=12", "renew=12,20"),
+        ("4/5", "4:5", "1/1"),
+        ("3/2", "30/2", "1/1"),
+        ("cut:c1:6-50,", "cut:c3:6-50,", ""),
+        ("cut:c1:6-50,", "cut:c1:6-50000,", ""),
+        (",paused:c2:9-12", ",pause:c2:9-12", ""),
+    ],
+)
+def test_a_typo_costs_only_its_own_value_and_stays_in_the_address(
+    browser: Browser, tmp_path: Path, part: str, typo: str, instead: str
+) -> None:
+    fragment = GOOD_LINK.replace(part, typo)
+    follow_link(browser, tmp_path / "page.html", fragment)
+    browser.run("dispatchEvent(new Event('resize'))")
+    assert browser.run("location.hash") == f"#{fragment}"
+    assert browser.run("toLink(state)") == f"#{GOOD_LINK.replace(part, instead)}"
+    assert browser.run("document.querySelector('#notice').checkVisibility()")
+
+
+def test_the_notice_names_the_typo_until_a_change_rewrites_the_address(browser: Browser, tmp_path: Path) -> None:
+    follow_link(browser, tmp_path / "page.html", GOOD_LINK.replace("retry=3", "retry=x"))
+    assert browser.run("document.querySelector('#notice').textContent") == (
+        'Parts of the address were ignored. retry: expected whole seconds above 0, got "x".'
+    )
+    slide(browser, "Retry period", 3)
+    assert browser.run("location.hash") == f"#{GOOD_LINK}"
+    assert not browser.run("document.querySelector('#notice').checkVisibility()")
+
+
+def test_a_valid_link_is_not_limited_by_the_settings_that_it_replaces(browser: Browser, tmp_path: Path) -> None:
+    path, fragment = tmp_path / "page.html", "#lease=7000&retry=2&renew=10,20&rates=1/1&faults="
+    path.write_text(Scenario(SimConfig(), (Fraction(1, 10),) * 2, CUT.faults).html(), encoding="utf-8")
+    browser.open(path.as_uri() + fragment)
+    assert browser.run("toLink(state)") == fragment
 
 
 def test_with_one_replica_the_page_does_not_speak_of_an_overlap(browser: Browser, tmp_path: Path) -> None:
