@@ -268,7 +268,7 @@ const number = value => String(Math.floor(value * 10 + 0.5) / 10);
 
 // -- svg.py -----------------------------------------------------------------------------------------------------------
 
-const LETTER = 6.4, LANE = 40, FAULT = 26;
+const LETTER = 6.4, LANE = 40, FAULT = 26, HANDLE = 28;
 
 const escape = text => text.replace(/[&<>"']/g, letter =>
   ({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#x27;"})[letter]);
@@ -288,6 +288,7 @@ function svg(run, width = 720, faults = faultsOf(run)) {
     parts.push(`<text x="${number(x)}" y="${y}"${attributes}>${escape(text)}</text>`);
   const line = (kind, {start, end}, y) =>
     parts.push(`<path class="${kind}" d="M${number(x(start))} ${y}H${number(x(end))}"/>`);
+  const shortened = name => name.length > letters ? "…" + name.slice(1 - letters) : name;
 
   function mark(time, attributes) {
     if (marks.some(other => Math.abs(other - time) * scale < 24)) return;
@@ -315,16 +316,25 @@ function svg(run, width = 720, faults = faultsOf(run)) {
 
   function drawFaults() {
     faults.forEach(({kind, name, spans}, index) => {
-      const y = 22 + FAULT * index, label = `${name} ${kind === "cut" ? "cut off" : kind}`;
+      const y = 22 + FAULT * index, label = `${shortened(name)} ${kind === "cut" ? "cut off" : kind}`;
       for (const span of spans) {
         line(kind, span, y);
         mark(span.start, ' font-weight="600"');
         if (span.end < run.end) mark(span.end, ' font-weight="600"');
-        if ((span.end - span.start) * scale > label.length * LETTER + 8) {
-          text(x((span.start + span.end) / 2), y + 17, label, ' text-anchor="middle"');
-        }
       }
+      nameFault(label, spans, y + 17);
     });
+  }
+
+  /** Write `label` below each span that is long enough. If no span is, write `label` beside the first span. */
+  function nameFault(label, spans, y) {
+    const length = label.length * LETTER;
+    const longSpans = spans.filter(({start, end}) => (end - start) * scale > length + 8);
+    for (const {start, end} of longSpans) text(x((start + end) / 2), y, label, ' text-anchor="middle"');
+    if (longSpans.length) return;
+    const after = x(spans[0].end) + HANDLE, before = x(spans[0].start) - HANDLE;
+    if (after + length <= width) text(after, y, label);
+    else text(Math.max(before, length), y, label, ' text-anchor="end"');
   }
 
   function drawAxis() {
@@ -342,8 +352,7 @@ function svg(run, width = 720, faults = faultsOf(run)) {
 
   function drawLane(name, y) {
     const spans = states(run, name), own = moves(run).filter(move => move.who === name);
-    text(left - 10, y + 4, name.length > letters ? "…" + name.slice(1 - letters) : name,
-      ' font-weight="600" text-anchor="end"');
+    text(left - 10, y + 4, shortened(name), ' font-weight="600" text-anchor="end"');
     for (const span of spans) {
       line(span.value || "waits", span, y);
       if (span.value === "leads paused") line("paper hollow", span, y);

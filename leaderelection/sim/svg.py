@@ -22,6 +22,8 @@ _LETTER = 6.4
 """The average width of a letter in pixels."""
 _LANE = 40
 _FAULT = 26
+_HANDLE = 28
+"""The room in pixels that the page needs on each side of a fault, for the handle with which the user drags it."""
 
 REASONS = {"leads cut": "cannot renew", "": "sees no change"}
 """The labels that explain a change of leadership, keyed by the candidate's state before the change.
@@ -126,14 +128,13 @@ class _Drawing:
         """
         for index, (kind, name, spans) in enumerate(self.run.faults()):
             y = 22 + _FAULT * index
-            text = f"{name} {'cut off' if kind == 'cut' else kind}"
+            text = f"{self._shortened(name)} {'cut off' if kind == 'cut' else kind}"
             for span in spans:
                 self._line(kind, span, y)
                 self._mark(span.start, ' font-weight="600"')
                 if span.end < self.run.end:
                     self._mark(span.end, ' font-weight="600"')
-                if span.length * self._scale > len(text) * _LETTER + 8:
-                    self._text(self._x((span.start + span.end) / 2), y + 17, text, ' text-anchor="middle"')
+            self._name_fault(text, spans, y + 17)
 
     def axis(self) -> None:
         """Label the time axis at regular intervals, such as every 10 seconds, where there is room."""
@@ -152,9 +153,8 @@ class _Drawing:
 
     def lane(self, name: str, y: int) -> None:
         """Draw the row that shows one candidate's states over time, with labels that explain why the state changes."""
-        letters, spans, moves = self.frame.letters, self.run.states(name), self.run.moves(name)
-        shown = name if len(name) <= letters else "…" + name[1 - letters :]
-        self._text(self.frame.left - 10, y + 4, shown, ' font-weight="600" text-anchor="end"')
+        spans, moves = self.run.states(name), self.run.moves(name)
+        self._text(self.frame.left - 10, y + 4, self._shortened(name), ' font-weight="600" text-anchor="end"')
         for span in spans:
             self._line(span.value or "waits", span, y)
             if span.value == "leads paused":
@@ -185,6 +185,24 @@ class _Drawing:
                 labels.append(_Label(span.start, (f"{leaders} for {length} s", leaders)))
         labels += [_Label(span.start, ("one leader",), span.end) for span in spans if span.value == 1][:1]
         self._labels(y - 14, labels)
+
+    def _name_fault(self, text: str, spans: list[Span[bool]], y: int) -> None:
+        """Write `text` below each span that is long enough. If no span is, write `text` beside the first span."""
+        width = len(text) * _LETTER
+        long_spans = [span for span in spans if span.length * self._scale > width + 8]
+        for span in long_spans:
+            self._text(self._x((span.start + span.end) / 2), y, text, ' text-anchor="middle"')
+        if long_spans:
+            return
+        after, before = self._x(spans[0].end) + _HANDLE, self._x(spans[0].start) - _HANDLE
+        if after + width <= self.frame.width:
+            self._text(after, y, text)
+        else:
+            self._text(max(before, width), y, text, ' text-anchor="end"')
+
+    def _shortened(self, name: str) -> str:
+        letters = self.frame.letters
+        return name if len(name) <= letters else "…" + name[1 - letters :]
 
     def _notches(self, name: str, span: Span[str], y: int) -> None:
         """Draw a short vertical mark each time that the candidate renews the lease or sees a renewal during `span`."""

@@ -338,6 +338,27 @@ def test_a_second_fault_on_a_replica_covers_no_label(browser: Browser, tmp_path:
     assert covered == [False, False]
 
 
+@pytest.mark.parametrize("width", [320, 400, 1280])
+def test_every_fault_has_a_name_that_no_handle_covers(browser: Browser, tmp_path: Path, width: int) -> None:
+    faults = [Fault("cut", "c1", start, start + length) for start in range(0, 60, 9) for length in (2, 12, 20)]
+    faults.append(Fault("paused", "c2", 78, None))
+    show(browser, tmp_path / "page.html", Scenario(CUT.config, CUT.rates, tuple(faults)).html(), width=width)
+    readable = browser.run(
+        """(() => {
+          const box = element => element.getBoundingClientRect(), drawing = document.querySelector('svg');
+          const labels = [...drawing.querySelectorAll('text')].filter(label => /^c\\d ./.test(label.textContent));
+          return labels.map(label => {
+            label.scrollIntoView({block: 'center'});
+            const {left, right, y, height} = box(label);
+            const covered = [left, (left + right) / 2, right].some(x =>
+              document.elementFromPoint(x, y + height / 2).tagName === 'INPUT');
+            return !covered && box(drawing).left <= left && right <= box(drawing).right;
+          });
+        })()"""
+    )
+    assert readable == [True] * len(faults)
+
+
 def slide(browser: Browser, label: str, *values: int) -> int:
     """Move the first slider with this label to each value, as far as its range allows, and return where it stops."""
     row = f"[...document.querySelectorAll('label')].find(row => row.firstChild.textContent === '{label}')"

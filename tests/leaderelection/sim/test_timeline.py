@@ -175,6 +175,12 @@ def test_the_svg_has_the_reasons_next_to_the_events(deadline: int, labels: set[s
     )
 
 
+@pytest.mark.parametrize("start", [0, 15, 35])
+def test_the_svg_names_a_fault_that_is_too_short_for_its_name(start: int) -> None:
+    case = Scenario(SimConfig(), (Fraction(1),), (Fault("paused", "c1", start, start + 1),))
+    assert texts(case.run().timeline().svg()).count("c1 paused") == 1
+
+
 def test_the_svg_has_a_dot_for_each_action_of_an_old_leader() -> None:
     assert timeline(SimConfig(renew_deadline=20)).svg().count("<circle") == 4
 
