@@ -197,8 +197,10 @@ function edited({keepAxis = false} = {}) {
   if (tooLong) change(accepted);
   accepted = structuredClone(state);
   notify(tooLong ? `The change was undone, because a scenario can take at most ${LONGEST} simulated seconds.` : "");
-  draw({keepAxis});
-  if (!keepAxis) save();
+  // Undoing a change replaces the handles, which ends a drag.
+  const dragging = keepAxis && !tooLong;
+  draw({keepAxis: dragging});
+  if (!dragging) save();
 }
 
 function notify(text) {
