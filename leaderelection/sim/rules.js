@@ -244,7 +244,7 @@ function safety(run) {
     const causes = stops ? [] : [LATE_DEADLINE];
     if (pause === Infinity) {
       overlap = "for any length of time";
-      causes.push("a process is paused and does not resume");
+      causes.push("a process pauses forever");
     } else if (pause) {
       causes.push(`a process pauses for ${pause} s`);
     }

@@ -249,7 +249,7 @@ class SimRecording:
         causes = [] if stops_in_time(self.config) else [_LATE_DEADLINE]
         if pause == math.inf:
             overlap = "for any length of time"
-            causes.append("a process is paused and does not resume")
+            causes.append("a process pauses forever")
         else:
             overlap = f"for up to {number(-margin)} s" if margin else "after the shortest pause"
             causes += [f"a process pauses for {pause} s"] if pause else []
