@@ -59,7 +59,7 @@ def _check(
     """Read the cluster, and return the findings, the rollouts and the text to print."""
     from informers import ForbiddenError
     from pysedna.sedna.status.cluster_view import read_cluster, server_time
-    from pysedna.sedna.status.diagnose import diagnose
+    from pysedna.sedna.status.diagnose import diagnose, notes
     from pysedna.sedna.status.snapshot import to_json
     from pysedna.sedna.status.text import describe
 
@@ -71,7 +71,7 @@ def _check(
         raise Failure(f"{error}{hint}") from error
     findings = [*diagnose(snapshot, now), *_broken_plugins(installed)]
     if as_json:
-        return findings, snapshot.rollouts, to_json(snapshot, findings).decode()
+        return findings, snapshot.rollouts, to_json(snapshot, findings, notes(snapshot)).decode()
     width = min(shutil.get_terminal_size().columns, 100)
     return findings, snapshot.rollouts, describe(snapshot, findings, now, width)
 

@@ -93,16 +93,17 @@ class Condition(Base, frozen=True, kw_only=True):
     observed_generation: Int64 | None = None
 
 
-READY, STALLED, FIELDS_IGNORED = "Ready", "Stalled", "FieldsIgnored"
+READY, STALLED, CRASHING, FIELDS_IGNORED = "Ready", "Stalled", "Crashing", "FieldsIgnored"
 SUMMARY = "Summary"  # the stage of these conditions in a learning job, where every condition must have a stage
 
 
 def is_summary(condition: Mapping[str, Any]) -> bool:
-    """Return whether a condition is Ready, Stalled or FieldsIgnored, which describe a job of any kind as a whole.
+    """Return whether a condition is one of the four above, which describe a job of any kind as a whole.
 
     The stages of a learning job have conditions of the type Ready too. Those conditions are not part of the summary.
     """
-    return condition.get("type") in (READY, STALLED, FIELDS_IGNORED) and condition.get("stage", SUMMARY) == SUMMARY
+    types = (READY, STALLED, CRASHING, FIELDS_IGNORED)
+    return condition.get("type") in types and condition.get("stage", SUMMARY) == SUMMARY
 
 
 def without_summary(conditions: Iterable[Mapping[str, Any]]) -> list[Mapping[str, Any]]:

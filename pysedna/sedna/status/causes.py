@@ -9,9 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from informers.objects import unix_time
+from msgspec.structs import replace
+
+from informers.objects import CRASH_LOOP, unix_time
+from pysedna.sedna.api.common import CRASHING
 from pysedna.sedna.jobs.children.problems import NORMAL
-from pysedna.sedna.jobs.reconcile.conditions import PAUSE
+from pysedna.sedna.jobs.reconcile.verdicts import cause
 from pysedna.sedna.status.rejections import shared_causes
 from pysedna.sedna.status.snapshot import ENDED, TERMINATING, Condition, Finding, Job, Node, WorkerPod
 
@@ -26,6 +29,7 @@ _ADVICE = {
     "NameTaken": "Use another name for the job, or wait if an old worker is being deleted.",
     "OldWorkersRunning": "Wait, or delete the old pods if their node does not come back. Their unsaved work is lost.",
     "WorkerRejected": "Change what the API server objects to. The manager tries again within a minute.",
+    "RetryingFailedWorker": "Read the log of the failed pod. The manager tries again until backoffLimit is reached.",
     "ServerError": "Check the API server. The manager tries again within a minute.",
     "AutoscalingUnavailable": "Remove hpa from the spec, or install the autoscaling API.",
     "RecordUnreadable": "Run the version of the manager that has written the record, or discard the record.",
@@ -67,23 +71,21 @@ def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
         finding for condition in job.conditions if condition.type in _PROBLEMS for finding in _condition(job, condition)
     ]
     found += [finding for worker in job.workers for finding in _worker(job, worker, nodes, now)]
-    # A service's Failed condition usually repeats the problems of its pods. Use the condition only if no other problem
-    # was found.
-    if not found:
-        found = [
-            finding
-            for condition in job.conditions
-            if condition.type == "Failed"
-            for finding in _condition(job, condition)
-        ]
+    # These conditions usually repeat the problems of the pods, so they are used only if no other problem was found.
+    for type_ in ("Failed", CRASHING):
+        found = found or [each for one in job.conditions if one.type == type_ for each in _condition(job, one)]
     return found or list(_failures(job))
 
 
+def _began(job: Job, reason: str, otherwise: str) -> str:
+    """Return since when a job has had a problem with this reason, if that problem determines the job's state."""
+    return job.since if job.reason and cause(reason) == cause(job.reason) else otherwise
+
+
 def _pause(job: Job) -> Finding:
-    since = next((condition.since for condition in job.conditions if condition.reason == PAUSE.reason), job.since)
     message, advice = "No worker is started, replaced or stopped.", "Remove the annotation to let the job go on."
     command = ("kubectl", "annotate", job.kind.lower(), job.name, "-n", job.namespace, "pysedna.io/paused-")
-    return Finding(f"{job.id}: paused", f"{job.name} is paused", message, advice, command, since, jobs=(job.id,))
+    return Finding(f"{job.id}: paused", f"{job.name} is paused", message, advice, command, job.since, jobs=(job.id,))
 
 
 def _failures(job: Job) -> Iterator[Finding]:
@@ -114,13 +116,14 @@ def _end_findings(job: Job, now: float) -> Iterator[Finding]:
 def _condition(job: Job, condition: Condition) -> Iterator[Finding]:
     if condition.status != "True" or condition.reason in NORMAL:
         return
-    shared = shared_causes(condition.message, job, condition.since)
-    if shared:
+    since = _began(job, condition.reason, condition.since)
+    if shared := shared_causes(condition.message, job, since):
         yield from shared
         return
     title = f"{job.name} runs, but not as its spec says" if job.state == "running" else f"{job.name} cannot start"
+    title = f"{job.name} keeps failing" if condition.type == CRASHING else title
     advice = "Correct the job's spec." if condition.reason in _SPEC else _ADVICE.get(condition.reason, SEE_EVENTS)
-    yield job_finding(job, title, condition.message, advice, since=condition.since)
+    yield job_finding(job, title, condition.message, advice, since=since)
 
 
 def _worker(job: Job, worker: WorkerPod, nodes: Mapping[str, Node], now: float) -> Iterator[Finding]:
@@ -132,7 +135,7 @@ def _worker(job: Job, worker: WorkerPod, nodes: Mapping[str, Node], now: float) 
     elif worker.state == "starting" and worker.node and nodes and node is None:
         yield _missing_node(worker, job)
     elif worker.state == "trouble":
-        yield from _worker_problems(job, worker)
+        yield from _worker_problems(job, replace(worker, since=_began(job, worker.reason, worker.since)))
     elif worker.reason not in ("", TERMINATING) and now - unix_time(worker.since, now) > WARNING_GRACE:
         title = f"{worker_name(worker)} of {job.name} does not start"
         yield from shared_causes(worker.message, job, worker.since) or [worker_finding(job, worker, title, SEE_EVENTS)]
@@ -172,10 +175,10 @@ def _missing_node(worker: WorkerPod, job: Job) -> Finding:
 def worker_finding(job: Job, worker: WorkerPod, title: str, advice: str) -> Finding:
     """Return a finding that concerns only this worker."""
     message = worker.message
-    if worker.restarts:
+    if worker.restarts and worker.reason != CRASH_LOOP:
         message += f" ({worker.restarts} restart{'s' if worker.restarts > 1 else ''})"
     command: Sequence[str] = ("kubectl", "describe", "pod", worker.pod, "-n", job.namespace)
-    if worker.reason == "CrashLoopBackOff" and worker.container:
+    if worker.reason == CRASH_LOOP and worker.container:
         command = ("kubectl", "logs", worker.pod, "-n", job.namespace, "-c", worker.container, "--previous")
     elif worker.state == "starting" and worker.container and not worker.reason:  # an init container is running
         command = ("kubectl", "logs", worker.pod, "-n", job.namespace, "-c", worker.container)

@@ -12,10 +12,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from informers.objects import rfc3339, unix_time
+from pysedna.sedna.api.common import FIELDS_IGNORED
 from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.rollouts.records import REVISION
-from pysedna.sedna.status.causes import causes, lost_node
+from pysedna.sedna.status.causes import causes, job_finding, lost_node
 from pysedna.sedna.status.overdue import overdue
 from pysedna.sedna.status.rollouts import rollout_findings, without_symptoms
 from pysedna.sedna.status.snapshot import AT_REST, ControllerLoad, Finding, Link, Server, Snapshot
@@ -56,6 +57,17 @@ def diagnose(snapshot: Snapshot, now: float) -> list[Finding]:
     return sorted(found.values(), key=order)
 
 
+def notes(snapshot: Snapshot) -> list[Finding]:
+    """Return what is worth knowing, but is no problem: the fields of jobs that have no effect."""
+    found: dict[str, Finding] = {}
+    for job in snapshot.jobs:
+        for each in job.conditions:
+            if each.type == FIELDS_IGNORED:
+                note = job_finding(job, "Some fields have no effect", each.message, "Remove them.", since=each.since)
+                _add(found, replace(note, id=each.message))
+    return list(found.values())
+
+
 def _add(found: dict[str, Finding], new: Finding) -> None:
     """Add a finding, or merge it into an existing finding with the same id.
 
@@ -80,7 +92,8 @@ def _managers(snapshot: Snapshot, now: float) -> Iterator[Finding]:
         yield Finding(title, title, api.message, advice, ("kubectl", "get", "--raw=/readyz"), api.since, blocks=True)
         return
     yield from _unreadable(api)
-    if leader.expired or (not leader.name and now - unix_time(leader.since, now) > LEADERLESS):
+    is_leaderless = leader.expired or (not leader.name and now - unix_time(leader.since, now) > LEADERLESS)
+    if is_leaderless and (api.synced or not api.unreadable):  # a manager campaigns only once it can read all kinds
         title = "No manager leads"
         advice = "No worker is started or replaced. Check that a manager is running."
         command = ("kubectl", "get", "pods", "-A", "-l", "app=pysedna-manager")
@@ -152,7 +165,8 @@ def _datasets(snapshot: Snapshot) -> Iterator[Finding]:
             continue
         command = ("kubectl", "describe", "dataset", dataset.name, "-n", dataset.namespace)
         jobs = tuple(job for job in dataset.jobs if job in active)
-        yield Finding(title, title, dataset.ready.message, advice, command, dataset.ready.since, jobs=jobs)
+        ready = dataset.ready
+        yield Finding(title, title, ready.message, advice, command, ready.since, jobs=jobs, namespace=dataset.namespace)
 
 
 def _nodes(snapshot: Snapshot, now: float) -> Iterator[Finding]:

@@ -17,6 +17,7 @@ from informers.objects import rfc3339
 from pysedna.controller import EventRecord, Manager
 from pysedna.sedna.api.common import DATASET, MODEL
 from pysedna.sedna.edge.claims import NodeStatus
+from pysedna.sedna.jobs.children.problems import NOT_IMPLEMENTED
 from pysedna.sedna.jobs.reconcile.controller import cached_jobs, cached_pods
 from pysedna.sedna.jobs.rollouts.records import RECORD, REVISION
 from pysedna.sedna.status.cluster_view import BRIEFLY, read_warnings
@@ -217,6 +218,8 @@ def events_of(occurrences: Sequence[tuple[float, EventRecord]], jobs: Mapping[st
     """
     found: dict[EventRecord, Event] = {}
     for at, what in reversed(occurrences):
+        if what.reason == NOT_IMPLEMENTED:  # the condition FieldsIgnored says the same, but only while it is true
+            continue
         old = found.get(what)
         if old is not None:
             found[what] = replace(old, count=old.count + 1)

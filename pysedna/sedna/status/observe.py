@@ -17,7 +17,7 @@ from informers import Object
 from informers.objects import CRASH_LOOP, container_statuses, failure_message, rfc3339, unix_time
 from informers.redaction import redact
 from pysedna.controller import is_paused
-from pysedna.sedna.api.common import without_summary
+from pysedna.sedna.api.common import CRASHING, FIELDS_IGNORED, READY, is_summary, without_summary
 from pysedna.sedna.api.learning import TrainTrigger
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.claims import NOT_SENT
@@ -27,6 +27,7 @@ from pysedna.sedna.jobs.children.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
     eviction_message,
+    has_crashed,
     node_name,
     pending_message,
     pod_problem,
@@ -38,9 +39,11 @@ from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.lifecycle import WAITS
 from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.jobs.reconcile.conditions import SUSPENDED
+from pysedna.sedna.jobs.reconcile.crashes import repeated_crash
 from pysedna.sedna.jobs.reconcile.service_status import STILL_SERVES
-from pysedna.sedna.status.crash_loops import CRASHING, first_crash
+from pysedna.sedna.jobs.reconcile.verdicts import RUNS
 from pysedna.sedna.status.snapshot import (
+    ENDED,
     TERMINATING,
     Condition,
     Dataset,
@@ -121,13 +124,14 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
     """
     status = obj.get("status") or {}
     stored = without_summary(status.get("conditions") or ())
+    summary = {each["type"]: _condition(each) for each in status.get("conditions") or () if is_summary(each)}
     created = str(obj.creation_timestamp or "")
     mine = [pod for pod in pods if _belongs_to(pod, obj)]
     if status.get("phase") == "Running" and not status.get("reason") and not has_new_spec(obj):
         mine = [pod for pod in mine if pod.deletion_timestamp is None]  # the job has gone on without these pods
     downloads = [pod for pod in mine if is_download_pod(pod, obj.kind) and pod_state(pod) is PodState.WAITING]
     mine = [pod for pod in mine if not is_download_pod(pod, obj.kind)]
-    workers = _workers(obj.kind, _current(obj.kind, mine), warnings, now)
+    workers = _workers(obj.kind, _current(obj.kind, mine), warnings, now, is_crashing=CRASHING in summary)
     round = None
     if stored and stored[-1].get("stage"):
         state, current = _stage(stored[-1], workers)
@@ -135,14 +139,18 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
     else:
         conditions = [_condition(condition) for condition in stored]
         state, since = _state(status, conditions, created)
+    # A job of Sedna's own manager has no summary.
+    shown = None if state in ENDED else summary.get(CRASHING) or summary.get(READY)
     return Job(
         kind=obj.kind,
         namespace=obj.namespace,
         name=obj.name,
         created=created,
         state=state,
-        since=since,
-        conditions=tuple(conditions),
+        since=shown.since if shown else since,
+        reason=shown.reason if shown and (shown.type, shown.status) != (READY, "True") else "",
+        message=shown.message if shown and shown.reason != RUNS.reason else "",
+        conditions=(*(summary[type_] for type_ in (CRASHING, FIELDS_IGNORED) if type_ in summary), *conditions),
         workers=workers,
         disconnected=disconnected_nodes(obj),
         datasets=_dataset_names(obj.get("spec") or {}),
@@ -299,6 +307,7 @@ def _round(obj: Object, conditions: Sequence[Mapping[str, Any]]) -> Round:
     model = ((obj.get("spec") or {}).get("deploySpec") or {}).get("model") or {}
     return Round(
         *stages.state(conditions),
+        since=_condition(conditions[-1]).since,
         training=_training(obj, conditions, base),
         failures=base.get("failures", 0),
         failure=None if failed is None else _condition(failed),
@@ -358,7 +367,9 @@ def _current(kind: str, pods: Sequence[Object]) -> list[Object]:
     ]
 
 
-def _workers(kind: str, pods: Sequence[Object], warnings: Warnings, now: float) -> tuple[WorkerPod, ...]:
+def _workers(
+    kind: str, pods: Sequence[Object], warnings: Warnings, now: float, *, is_crashing: bool
+) -> tuple[WorkerPod, ...]:
     def order(pod: Object) -> tuple[bool, str, int, str]:
         type_, index = (part or "" for part in labels.worker_of(pod.labels, kind))
         return type_ not in ("aggregation", "cloud"), type_, int(index) if index.isdecimal() else 0, pod.name
@@ -374,18 +385,18 @@ def _workers(kind: str, pods: Sequence[Object], warnings: Warnings, now: float) 
         elif types[type_] > 1:
             numbers[type_] += 1
             role = f"{role} {numbers[type_]}"
-        found.append(replace(_worker(pod, role, warnings, now), type=type_ or ""))
+        found.append(replace(_worker(pod, role, warnings, now, is_crashing=is_crashing), type=type_ or ""))
     return tuple(found)
 
 
-def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> WorkerPod:
-    phase, blocker, bad = pod_state(pod), pod_problem(pod), _bad_container(pod, now)
+def _worker(pod: Object, role: str, warnings: Warnings, now: float, *, is_crashing: bool = False) -> WorkerPod:
+    """Return the state of a pod. While its job `is_crashing`, a run between two crashes does not count as healthy."""
+    phase, blocker, bad = pod_state(pod), pod_problem(pod), _bad_container(pod)
     state, reason, message = _STATES[phase], "", ""
-    if blocker is not None or (bad and phase is PodState.RUNNING):
-        state = "trouble"
-        reason, message = (blocker.reason, blocker.message) if blocker is not None else (CRASH_LOOP, "")
-        if reason == CRASH_LOOP and (exit_ := _last_exit(bad)):
-            message = f"pod {pod.name}: container {bad.get('name')} keeps exiting with {exit_}"
+    if (has_crashed(pod) or (is_crashing and blocker is None)) and (crash := repeated_crash(pod)):
+        state, reason, message, bad = "trouble", CRASH_LOOP, crash.message, {"name": crash.container}
+    elif blocker is not None:
+        state, reason, message = "trouble", blocker.reason, blocker.message
     elif phase is PodState.FAILED:
         message = failure_message(pod)
     elif phase is PodState.EVICTED:
@@ -402,7 +413,7 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> WorkerPod
         pod=pod.name,
         node=node_name(pod),
         state=state,
-        since=rfc3339(_since(pod, bad if state == "trouble" and _last_exit(bad) else {}, now)),
+        since=rfc3339(_since(pod, now)),
         restarts=restarts(pod),
         reason=reason,
         message=clean(message),
@@ -428,56 +439,28 @@ def _running_init_container(pod: Object) -> Mapping[str, Any]:
     return next((container for container in reversed(containers) if "running" in (container.get("state") or ())), {})
 
 
-def _bad_container(pod: Object, now: float) -> Mapping[str, Any]:
-    """Return the status of the first container that either cannot start or was recently restarted after a crash.
-
-    A container in a crash loop runs briefly between two crashes, and must not count as healthy during that time.
-    """
-    status = pod.get("status") or {}
-    for container in container_statuses(status):
+def _bad_container(pod: Object) -> Mapping[str, Any]:
+    """Return the status of the first container that cannot start or has failed."""
+    for container in container_statuses(pod.get("status") or {}):
         state = container.get("state") or {}
-        if (state.get("waiting") or {}).get("reason") not in (None, "ContainerCreating", "PodInitializing"):
-            return dict(container)
-        if (state.get("terminated") or {}).get("exitCode"):
-            return dict(container)
-        started = unix_time((state.get("running") or {}).get("startedAt"), None)
-        is_new = started is not None and now - _cluster_time(pod, started) < CRASHING
-        if is_new and container.get("restartCount", 0) > 1 and _last_exit(container):
-            return dict(container)
+        is_stuck = (state.get("waiting") or {}).get("reason") not in (None, "ContainerCreating", "PodInitializing")
+        if is_stuck or (state.get("terminated") or {}).get("exitCode"):
+            return container
     return {}
 
 
-def _last_exit(container: Mapping[str, Any]) -> str:
-    """Return the exit code and reason of a container's last run, or an empty string if that run did not fail."""
-    current, last = (container.get(name) or {} for name in ("state", "lastState"))
-    ended = current.get("terminated") or last.get("terminated") or {}
-    reason = ended.get("reason")
-    why = f" ({reason})" if reason and reason != "Error" else ""
-    return f"code {ended['exitCode']}{why}" if ended.get("exitCode") else ""
+def _since(pod: Object, now: float) -> float:
+    """Return when a pod was deleted, last became ready or unready, or else was created, on the API server's clock.
 
-
-def _since(pod: Object, crashing: Mapping[str, Any], now: float) -> float:
-    """Return when a pod was deleted, began to crash, last became ready or unready, or else was created.
-
-    :param crashing: the status of the container that keeps crashing, if there is one.
+    The offset of the node's clock is estimated from `creationTimestamp` and `status.startTime`, as if both stood for
+    the same moment. For a pod that had to wait 10 seconds for a node, the result is therefore 10 seconds too early.
     """
     if pod.deletion_timestamp is not None:  # this timestamp is the end of the grace period
         return unix_time(pod.deletion_timestamp, now) - int(pod.metadata.get("deletionGracePeriodSeconds") or 0)
     created = unix_time(pod.creation_timestamp, now)
-    changed = unix_time((_find(pod, "Ready") or {}).get("lastTransitionTime"), None)
-    times = [_cluster_time(pod, time) for time in (changed, first_crash(crashing)) if time is not None]
-    return max(created, min(times, default=created))
-
-
-def _cluster_time(pod: Object, node_time: float) -> float:
-    """Convert a Unix time from the clock of a pod's node to the clock of the API server.
-
-    The offset between the clocks is estimated from two timestamps of the pod: `creationTimestamp` from the API server's
-    clock, and `status.startTime` from the node's clock. We assume that both stand for the same moment. That assumption
-    is wrong for a pod that had to wait for a node: after a wait of 10 seconds, the result is 10 seconds too early.
-    """
-    accepted = unix_time((pod.get("status") or {}).get("startTime"), None)
-    return node_time if accepted is None else unix_time(pod.creation_timestamp, accepted) + node_time - accepted
+    accepted = unix_time((pod.get("status") or {}).get("startTime"), created)
+    changed = unix_time((_find(pod, "Ready") or {}).get("lastTransitionTime"), accepted)
+    return created + max(0.0, changed - accepted)
 
 
 def _find(obj: Object, type_: str) -> Mapping[str, Any] | None:
@@ -497,32 +480,10 @@ class JobRows:
         for job, pods in pairs:
             versions = (job.resource_version, *(f"{pod.uid} {pod.resource_version}" for pod in pods))
             old = self._rows.get(job.uid)
-            if old is not None and old[0] == versions and _is_settled(old[1]):
+            # The details of a starting worker also depend on Warning events.
+            if old is not None and old[0] == versions and all(each.state != "starting" for each in old[1].workers):
                 rows[job.uid] = old
             else:
-                row = job_of(job, pods, warnings, now)
-                rows[job.uid] = versions, row if old is None else _with_known_crashes(row, old[1])
+                rows[job.uid] = versions, job_of(job, pods, warnings, now)
         self._rows = rows
         return tuple(sorted((row for _, row in rows.values()), key=lambda row: row.id))
-
-
-def _with_known_crashes(job: Job, before: Job) -> Job:
-    """Return a job whose crash loops keep the start that they had `before`, because each estimate differs a little."""
-    began = {(each.pod, each.container): each.since for each in before.workers if each.state == "trouble"}
-    restarts_before = {each.pod: each.restarts for each in before.workers}
-
-    def dated(worker: WorkerPod) -> WorkerPod:
-        # A pod that was created again under the same name counts its restarts from 0.
-        goes_on = worker.state == "trouble" and 0 < restarts_before.get(worker.pod, 0) <= worker.restarts
-        return replace(worker, since=began.get((worker.pod, worker.container), worker.since)) if goes_on else worker
-
-    return replace(job, workers=tuple(map(dated, job.workers)))
-
-
-def _is_settled(job: Job) -> bool:
-    """Return whether a cached `Job` value stays valid for as long as the job and its pods do not change.
-
-    A cached value can become outdated if a worker is starting or in trouble, because the worker's details then also
-    depend on the current time and on Warning events.
-    """
-    return all(worker.state not in ("starting", "trouble") for worker in job.workers)

@@ -183,9 +183,8 @@ def _for_workers(job: Job, stopped: str) -> Iterator[Wait]:
     have ended, a second time limit says how soon the whole job must end.
     """
     if job.state == "starting":
-        detail = next((condition.message for condition in reversed(job.conditions) if condition.message), "")
         title = f"{job.name} has not started yet"
-        yield Wait(job_finding(job, title, detail, SEE_EVENTS, since=max(job.since, stopped)), SLOW, True)
+        yield Wait(job_finding(job, title, job.message, SEE_EVENTS, since=max(job.since, stopped)), SLOW, True)
         return
     busy = [worker for worker in job.workers if worker.state not in ENDED]
     ended = [worker for worker in job.workers if all(worker.type != other.type for other in busy)]
@@ -197,7 +196,7 @@ def _for_workers(job: Job, stopped: str) -> Iterator[Wait]:
             message += f" Still running: {', '.join(worker.role for worker in busy[:LISTED])}"
             message += f" and {len(busy) - LISTED} more." if len(busy) > LISTED else "."
             advice = "Read the logs of these workers. They may be waiting for one that has ended."
-        finding = job_finding(job, f"{job.name} does not end", message, advice, since=last.since)
+        finding = job_finding(job, f"{job.name} does not end", job.message or message, advice, since=last.since)
         yield Wait(finding, SLOW if busy or last.state == "failed" else STEP, True)
 
 
@@ -209,9 +208,9 @@ def _for_stage(job: Job, round: Round, dataset: Dataset | None, stopped: str) ->
             is_pending or job.state == "starting" or (dataset is not None and dataset.node in job.disconnected)
         )
         if dataset is not None and round.training is not None and not is_explained:
-            yield from _for_training(job, round.training, dataset)
+            yield from _for_training(job, round.since, round.training, dataset)
         return
-    stage, since, limit = _STAGES.get(round.stage, round.stage), job.since, STEP
+    stage, since, limit = _STAGES.get(round.stage, round.stage), round.since, STEP
     title, message = f"The {stage} of {job.name} does not go on", f"Its state is still {round.stage}/{round.type}."
     advice, node = "The next step is the manager's. Read its log and the job's events.", ""
     worker = next((worker for worker in job.workers if worker.type == round.stage.lower()), None)
@@ -233,12 +232,12 @@ def _for_stage(job: Job, round: Round, dataset: Dataset | None, stopped: str) ->
     yield Wait(job_finding(job, title, message, advice, since=max(since, stopped), node=node), limit, True)
 
 
-def _for_training(job: Job, training: Training, dataset: Dataset) -> Iterator[Wait]:
-    """Yield the time limit (`Wait`) for a training to start.
+def _for_training(job: Job, began: str, training: Training, dataset: Dataset) -> Iterator[Wait]:
+    """Yield the time limit (`Wait`) for a training to start, in a round that has waited since `began`.
 
     A training is due when the new samples meet the trigger's condition and the trigger's timer allows a start.
     """
-    since, name = max(job.since, dataset.counted), f"Dataset {dataset.name}"
+    since, name = max(began, dataset.counted), f"Dataset {dataset.name}"
 
     def wait(message: str, advice: str, since: str, limit: float) -> Wait:
         title = f"The training of {job.name} does not start"
@@ -267,7 +266,7 @@ def _for_training(job: Job, training: Training, dataset: Dataset) -> Iterator[Wa
     if is_met(condition, most):
         is_certain = is_met(condition, least)
         if is_certain and training.enough:
-            since = max(job.since, training.enough)
+            since = max(began, training.enough)
         message += f" {trigger} is met."
         message += f" The timer allows a start from {timer.start} to {timer.end} UTC." if timer else ""
         advice = _local_log(dataset.node)
@@ -277,7 +276,7 @@ def _for_training(job: Job, training: Training, dataset: Dataset) -> Iterator[Wa
         yield wait(message, advice, due, STEP if is_certain else SLOW)
     elif not training.share or (least > condition.threshold and not is_met(condition, math.inf)):
         advice = "Correct trainSpec.trigger or dataset.trainProb in the job's spec."
-        yield wait(f"{message} {trigger} cannot be met by more samples.", advice, job.since, STEP)
+        yield wait(f"{message} {trigger} cannot be met by more samples.", advice, began, STEP)
 
 
 def _rounding_loss(training: Training, dataset: Dataset) -> int:

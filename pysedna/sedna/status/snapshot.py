@@ -41,7 +41,7 @@ class WorkerPod(_Value, frozen=True):
 
     `role` is a human-readable name that is unique within the job. `reason` and `message` say what keeps the worker from
     running. `container` and `image` identify the container that has the problem. `type` is the worker type from the
-    pod's labels. `since` is when the pod entered its state; for a pod that keeps crashing, when the crashes began.
+    pod's labels. `since` is when the pod entered its state.
     """
 
     role: str
@@ -91,6 +91,7 @@ class Training(_Value, frozen=True):
 class Round(_Value, frozen=True):
     """The state of the current round of an incremental or lifelong learning job.
 
+    :param since: when the round entered this stage and type.
     :param training: what the next training is waiting for. It is None if the spec is invalid, or if the number of used
         samples was not recorded.
     :param failures: how often this round has failed.
@@ -100,6 +101,7 @@ class Round(_Value, frozen=True):
 
     stage: str
     type: str
+    since: str
     training: Training | None = None
     failures: int = 0
     failure: Condition | None = None
@@ -107,8 +109,9 @@ class Round(_Value, frozen=True):
 
 
 class Job(_Value, frozen=True):
-    """A job or service.
+    """A job or service. `state`, `reason`, `message` and `since` come from the job's conditions.
 
+    :param reason: why the job is not ready or keeps crashing, or "". `since` is then the start of that cause.
     :param workers: the job's workers. The aggregation or cloud worker comes first.
     :param downloads: the download pods that have not finished. They prepare a replacement, and are not workers.
     :param disconnected: maps each of the job's disconnected nodes to the time at which it was found disconnected.
@@ -133,6 +136,8 @@ class Job(_Value, frozen=True):
     finalizers: tuple[str, ...] = ()
     paused: bool = False
     downloads: tuple[WorkerPod, ...] = ()
+    reason: str = ""
+    message: str = ""
 
     @property
     def id(self) -> str:
@@ -376,6 +381,7 @@ class Finding(_Value, frozen=True):
     :param blocks: whether the problem keeps the workers of all jobs from being started or replaced.
     :param ended: whether the finding is about a job that has failed permanently.
     :param remedies: the commands among which the user can choose to solve the problem.
+    :param namespace: the namespace of the problem, if the problem may affect no job.
     """
 
     id: str
@@ -389,11 +395,12 @@ class Finding(_Value, frozen=True):
     blocks: bool = False
     ended: bool = False
     remedies: tuple[Remedy, ...] = ()
+    namespace: str = ""
 
 
-def to_json(snapshot: Snapshot, findings: Sequence[Finding]) -> bytes:
-    """Return the snapshot as JSON, with the findings under the key `problems`.
+def to_json(snapshot: Snapshot, findings: Sequence[Finding], notes: Sequence[Finding]) -> bytes:
+    """Return the snapshot as JSON, with the keys `problems` for the findings, and `notes`.
 
     The `format` number in the JSON must be incremented when the structure changes in a way that breaks readers.
     """
-    return msgspec.json.encode({"format": 1, **msgspec.structs.asdict(snapshot), "problems": findings})
+    return msgspec.json.encode({"format": 1, **msgspec.structs.asdict(snapshot), "problems": findings, "notes": notes})

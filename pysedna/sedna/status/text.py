@@ -5,13 +5,14 @@ from __future__ import annotations
 import re
 import shlex
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from textwrap import wrap
 
 from informers.objects import unix_time
 from pysedna.printable import printable
+from pysedna.sedna.status.diagnose import notes
 from pysedna.sedna.status.rollouts import names_of
-from pysedna.sedna.status.snapshot import Finding, Rollout, Snapshot
+from pysedna.sedna.status.snapshot import Finding, Job, Rollout, Snapshot
 
 LISTED = 10  # maximum number of jobs listed in one finding, and of complete rollouts
 BAR = 40  # the width of a progress bar, in characters
@@ -21,9 +22,10 @@ _LAST_COMMAND = re.compile(r"(?<=: )(pysedna|kubectl|journalctl) .*$")
 
 
 def describe(snapshot: Snapshot, findings: Sequence[Finding], now: float, width: int = 80) -> str:
-    """Return a summary, the findings and the rollouts as text, wrapped at `width`. Commands are not wrapped."""
+    """Return a summary, the findings, the notes and the rollouts, wrapped at `width`. Commands are not wrapped."""
     rollouts = {rollout.id: rollout for rollout in snapshot.rollouts}
-    problems = [_finding(finding, rollouts.pop(finding.id, None), now, width) for finding in findings]
+    jobs = {job.id: _job(job, now) for job in snapshot.jobs}
+    problems = [_finding(each, rollouts.pop(each.id, None), jobs, now, width) for each in (*findings, *notes(snapshot))]
     return "\n\n".join([_headline(snapshot, findings), *problems, *_rollouts([*rollouts.values()], now, width)])
 
 
@@ -40,10 +42,15 @@ def _headline(snapshot: Snapshot, findings: Sequence[Finding]) -> str:
     return f"{_count(len(findings), 'problem')}{f', but no job is affected. {tally}' if jobs else ''}."
 
 
-def _finding(finding: Finding, rollout: Rollout | None, now: float, width: int) -> str:
+def _job(job: Job, now: float) -> str:
+    state = f" ({job.reason} for {duration(now - unix_time(job.since, now))})" if job.reason else ""
+    return f"{job.kind} {job.namespace}/{job.name}{state}"
+
+
+def _finding(finding: Finding, rollout: Rollout | None, names: Mapping[str, str], now: float, width: int) -> str:
     age = f" ({duration(now - unix_time(finding.since, now))})" if finding.since else ""
     more = len(finding.jobs) - LISTED
-    jobs = [" ".join(job.split("/", 1)) for job in finding.jobs[:LISTED]] + ([f"{more} more"] if more > 0 else [])
+    jobs = [names.get(job, job) for job in finding.jobs[:LISTED]] + ([f"{more} more"] if more > 0 else [])
     paragraphs = [finding.message, f"Affects {', '.join(jobs)}" if jobs and not rollout else "", finding.advice]
     lines = wrap(printable(finding.title) + age, width) + ([] if rollout is None else _progress(rollout, width))
     for paragraph in filter(None, paragraphs):

@@ -24,7 +24,7 @@ from urllib.parse import urlsplit
 
 from informers import InformerStopped
 from pysedna.controller import Response
-from pysedna.sedna.status.diagnose import diagnose
+from pysedna.sedna.status.diagnose import diagnose, notes
 from pysedna.sedna.status.snapshot import Snapshot, to_json
 
 MAX_AGE = 1.0
@@ -83,7 +83,7 @@ class StatusPage:
 
     def _renew(self) -> None:
         snapshot = self._snapshot()
-        state = to_json(snapshot, diagnose(snapshot, time.time()))
+        state = to_json(snapshot, diagnose(snapshot, time.time()), notes(snapshot))
         if state != self._state:
             self._state, self._zipped = state, gzip.compress(state, 1, mtime=0)
             self._tag = f'"{hashlib.sha256(state).hexdigest()[:24]}"'

@@ -105,13 +105,15 @@ def plant(count: int, *, calm: bool = False) -> Snapshot:
 def _trouble(jobs: list[Job], nodes: list[Node], ago: Callable[[float], str]) -> None:
     missing = Condition("Pending", "True", ago(720), "ModelNotFound", 'Model "bubble-net-v3" not found')
     for number in range(0, len(jobs), max(9, len(jobs) // 3)):
-        jobs[number] = replace(jobs[number], state="starting", since=ago(720), conditions=(missing,), workers=())
+        jobs[number] = replace(
+            jobs[number], state="starting", since=ago(720), reason=missing.reason, conditions=(missing,), workers=()
+        )
     first, *others = jobs[1].workers
-    crash = f"pod {first.pod}: container train keeps exiting with code 137 (OOMKilled)"
+    crash = f"pod {first.pod}: container train has exited 6 times, last with code 137 (OOMKilled)"
     bad = replace(
         first, state="trouble", since=ago(240), restarts=5, reason="CrashLoopBackOff", message=crash, container="train"
     )
-    jobs[1] = replace(jobs[1], state="starting", since=ago(240), workers=(bad, *others))
+    jobs[1] = replace(jobs[1], state="starting", since=ago(240), reason=bad.reason, workers=(bad, *others))
     new = tuple(replace(worker, state="starting", since=ago(3)) for worker in jobs[3].workers)
     jobs[3] = replace(jobs[3], state="starting", since=ago(4), workers=new)
     if len(jobs) < 60:

@@ -80,7 +80,7 @@ CAUSES = {
         "kubectl logs defects-train-0 -n ns -c train --previous",
     ),
     "a container crashed and has just been started again": (
-        [job(), pod("defects-train-0", running(exit_code=1, restarts=4))],
+        [job("defects", condition("Crashing")), pod("defects-train-0", running(exit_code=1, restarts=4))],
         "Trainer 0 of defects keeps crashing",
         "Read the log",
         "kubectl logs defects-train-0 -n ns -c train --previous",
@@ -291,6 +291,12 @@ def test_kinds_that_cannot_be_read_stop_the_manager() -> None:
     assert "deploy/rbac.yaml" in rights.advice
     assert kinds.blocks
     assert rights.blocks
+
+
+def test_a_manager_that_waits_for_its_kinds_is_not_also_reported_as_no_leader() -> None:
+    api = Server(True, ago(90), synced=False, unreadable=(Unreadable(FL, ago(90), "", missing=True),))
+    found = only(diagnose(snapshot(api=api, leader=Leader("", ago(60))), NOW))
+    assert "pysedna crds | kubectl apply -f -" in found.advice
 
 
 def test_a_change_of_leaders_is_no_problem_but_a_missing_leader_is() -> None:

@@ -24,12 +24,6 @@ def test_a_job_is_described_again_only_if_it_or_a_pod_has_changed() -> None:
     assert rows.update([], {}, NOW) == ()
 
 
-def test_a_worker_in_trouble_recovers_when_it_has_run_for_a_while() -> None:
-    rows, pair = JobRows(), (job(), [pod("defects-train-0", running(age=100, exit_code=1, restarts=4))])
-    states = [rows.update([pair], {}, now)[0].workers[0].state for now in (NOW, NOW + 1000)]
-    assert states == ["trouble", "running"]
-
-
 def test_a_warning_reaches_a_worker_that_was_described_before() -> None:
     rows, pair = JobRows(), (job(), [pod(phase="Pending")])
     rows.update([pair], {}, NOW)

@@ -47,19 +47,10 @@ def test_pods_of_an_earlier_job_with_the_same_name_are_left_out() -> None:
 
 
 @pytest.mark.parametrize("lag", [0, 86400, -86400])
-def test_a_container_that_ran_long_after_a_crash_is_healthy_whatever_the_clock_of_its_node(lag: int) -> None:
-    for age, state in ((30, "trouble"), (3600, "running")):
-        crashed = pod(
-            "defects-train-0", running(age=age + lag, exit_code=1, restarts=5), age=5000, startTime=ago(5000 + lag)
-        )
-        assert job_of(job(), [crashed], {}, NOW).workers[0].state == state
-
-
-def test_the_message_about_a_crash_is_the_same_while_the_container_runs_and_waits() -> None:
-    states = [running(exit_code=1, restarts=5), waiting("CrashLoopBackOff", "back-off 40s", exit_code=1, restarts=5)]
-    states.append({**running(restarts=5), "state": {"terminated": {"exitCode": 1}}})
-    messages = {job_of(job(), [pod("defects-train-0", state)], {}, NOW).workers[0].message for state in states}
-    assert messages == {"pod defects-train-0: container train keeps exiting with code 1"}
+def test_the_age_of_a_worker_does_not_depend_on_the_clock_of_its_node(lag: int) -> None:
+    ready = condition("Ready", age=30 + lag)
+    found = pod("defects-train-0", running(), age=5000, startTime=ago(5000 + lag), conditions=[ready])
+    assert job_of(job(), [found], {}, NOW).workers[0].since == ago(30)
 
 
 @pytest.mark.parametrize(

@@ -206,17 +206,84 @@ def test_jobs_of_one_name_are_told_apart_by_their_namespaces(page: Page) -> None
     assert page.texts("#problems .affects a") == page.texts("#events a") == ["a/gate", "b/gate"]
 
 
-def test_a_job_that_has_just_failed_is_found_by_both_of_its_filters(page: Page) -> None:
-    page.open(calm_with(job_with("ns/broken", "Failed", state="failed")))
-    assert page.title() == "1 of 11 jobs needs attention"
-    for button in ("1 needs attention", "1 failed"):
-        page.browser.click(button)
-        assert page.texts("#list .name") == ["broken"]
+def test_the_buttons_of_the_states_count_each_job_once(page: Page) -> None:
+    old = job_with("ns/old", "Failed", state="failed", age=3 * 86400)
+    page.open(calm_with(job_with("ns/broken", "Failed", state="failed"), old))
+    assert page.title() == "1 of 12 jobs needs attention"
+    assert page.texts("#states button") == ["1 needs attention", "9 running", "1 finished", "1 failed earlier"]
+    page.browser.click("1 needs attention")
+    assert page.texts("#list .name") == ["broken"]
+
+
+def test_a_row_has_the_reason_and_the_age_of_its_own_job(page: Page) -> None:
+    text, ages = 'Model "net" not found', {"ns/a": 600, "ns/b": 130}
+    page.open(
+        calm_with(*(job_with(key, "Pending", text, age=age, reason="ModelNotFound") for key, age in ages.items()))
+    )
+    assert page.texts("#list .attention time") == ["ModelNotFound for 10 min", "ModelNotFound for 2 min"]
+
+
+def test_a_field_without_effect_is_a_note_and_no_problem(page: Page) -> None:
+    page.open(calm_with(job_with("ns/a", "FieldsIgnored", "no effect: spec.completionMode", state="running")))
+    page.search("completionMode")
+    assert page.title() == "All 11 jobs are healthy"
+    assert page.texts("#list .name, #notes .message, #notes a") == ["a", "no effect: spec.completionMode", "ns/a"]
+
+
+def test_enter_opens_the_job_whose_name_was_typed(page: Page) -> None:
+    page.open(calm_with(job_with("shipyard/cam-2", "Pending", "x"), job_with("yard/cam-2", "Running", state="running")))
+    page.search("yard/cam-2")
+    page.browser.press("Enter")
+    assert page.browser.run("openJob") == f"{snapshots.JI}/yard/cam-2"
+
+
+@pytest.mark.parametrize(("namespace", "titles"), [("ns", ["The rollout of Model net in ns is paused"]), ("other", [])])
+def test_a_paused_rollout_is_shown_in_its_namespace(page: Page, namespace: str, titles: list[str]) -> None:
+    snapshot = Fleet(4, time.time()).update("site-0").snapshot()
+    page.open(replace(snapshot, rollouts=(replace(snapshot.rollouts[0], paused=True),)))
+    page.browser.run(f"location.hash = 'namespace={namespace}'; readAddress()")
+    assert page.texts("#problems h3") == titles
+
+
+def test_a_jump_to_a_section_keeps_the_search(page: Page) -> None:
+    page.open(snapshots.plant(300), width=360, height=640)
+    page.search("gate")
+    page.browser.run("[...document.querySelectorAll('.jump > *')].find(one => one.textContent === 'Nodes').click()")
+    assert page.browser.run("[location.hash, $('q').value]") == ["#q=gate", "gate"]
+    assert page.browser.run("$('nodes').getBoundingClientRect().top") < 100
+
+
+@pytest.mark.parametrize("count", [10, 60])
+def test_jobs_of_one_name_can_be_told_apart_on_a_phone(page: Page, count: int) -> None:
+    plant, twin = snapshots.plant(count, calm=True), job_with("a/cam", "Running", state="running")
+    twins = twin, replace(twin, namespace="b"), replace(twin, kind="ReidJob")
+    page.open(replace(plant, jobs=(*plant.jobs, *twins)), width=360)
+    seen = "(row.closest('[role=group]')?.ariaLabel ?? '') + row.innerText"
+    rows = page.browser.run(f"[...document.querySelectorAll('#list [data-job$=\"/cam\"]')].map(row => {seen})")
+    assert len(set(rows)) == 3
+
+
+def test_an_open_job_has_the_commands_of_its_problems(page: Page) -> None:
+    page.open(Fleet(8, time.time()).halt("site-1").snapshot())
+    page.browser.run("document.querySelector('#problems .affects a').click()")
+    assert page.texts("#job .problem code") == page.texts("#problems code") != []
+
+
+def test_each_event_keeps_its_own_words(page: Page) -> None:
+    job = job_with("ns/a", "Running", state="running")
+    events = tuple(
+        Event(job.since, "Warning", "Exit", job.id, f"code {code}", count) for code, count in ((1, 3), (2, 1))
+    )
+    page.open(calm_with(job, events=events))
+    assert page.texts("#events .event > div") == ["ns/a code 1 (reported 3 times)", "ns/a code 2"]
 
 
 def test_a_job_that_failed_long_ago_is_not_called_healthy(page: Page) -> None:
     page.open(calm_with(job_with("ns/broken", "Failed", state="failed", age=3 * 86400)))
-    assert page.texts("#verdict h1, #verdict p") == ["No job needs attention", "9 running, 1 finished, 1 failed."]
+    assert page.texts("#verdict h1, #verdict p") == [
+        "No job needs attention",
+        "9 running, 1 finished, 1 failed earlier.",
+    ]
 
 
 def test_a_suspended_job_is_shown_as_suspended(page: Page) -> None:

@@ -22,14 +22,14 @@ def test_the_text_shows_problems_and_advice() -> None:
     assert text(snapshots.plant(10)).split("\n\n")[:3] == [
         "3 of 10 jobs need attention.",
         "Aggregator of bearing-noise-1 keeps crashing (4 min)\n"
-        "  pod bearing-noise-1-aggregator: container train keeps exiting with code 137\n"
-        "  (OOMKilled) (5 restarts)\n"
-        "  Affects FederatedLearningJob body/bearing-noise-1\n"
+        "  pod bearing-noise-1-aggregator: container train has exited 6 times, last with\n"
+        "  code 137 (OOMKilled)\n"
+        "  Affects FederatedLearningJob body/bearing-noise-1 (CrashLoopBackOff for 4 min)\n"
         "  The container ran out of memory. Raise its memory limit, or make the batches\n"
         "  smaller.\n"
         "  $ kubectl logs bearing-noise-1-aggregator -n body -c train --previous",
         "Model bubble-net-v3 does not exist in assembly (12 min)\n"
-        "  Affects FederatedLearningJob assembly/weld-seams-0\n"
+        "  Affects FederatedLearningJob assembly/weld-seams-0 (ModelNotFound for 12 min)\n"
         "  Create the Model. The workers start as soon as it exists.\n"
         "  $ kubectl get model -n assembly",
     ]
@@ -42,8 +42,9 @@ def test_a_healthy_cluster_takes_one_line() -> None:
 
 
 def test_many_jobs_are_counted() -> None:
-    many = Finding("id", "Broken", "", "Repair it.", ("true",), "", jobs=tuple(f"Job/ns/{n}" for n in range(12)))
-    assert "Job ns/9, 2 more" in describe(snapshots.plant(300), [many], 0.0, 200)
+    plant = snapshots.plant(12, calm=True)
+    many = Finding("id", "Broken", "", "Repair it.", ("true",), "", jobs=tuple(job.id for job in plant.jobs))
+    assert f"{plant.jobs[9].name}, 2 more" in describe(plant, [many], 0.0, 2000)
 
 
 def test_names_cannot_control_the_terminal() -> None:

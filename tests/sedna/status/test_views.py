@@ -122,6 +122,13 @@ def test_the_page_and_the_command_name_the_same_cause_until_it_is_gone(
     assert command("-n", "other") == (0, "Nothing is wrong. There are no jobs.\n")
 
 
+def test_the_event_about_an_ignored_field_is_left_to_its_condition() -> None:
+    manager = Manager(FakeClient(), name="m", http=None)
+    for reason in ("NotImplemented", "SuccessfulCreate"):
+        manager.recorder("c").event(JOB, "Warning", reason, "text")
+    assert [event.reason for event in manager_view.events_of(manager.recent_events(), {})] == ["SuccessfulCreate"]
+
+
 def test_both_views_know_of_an_ignored_edit_and_of_the_pod_of_a_deleted_job(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(JobReconciler, "__call__", lambda *_: None)
     client: Any = FakeClient(kinds=crds())

@@ -5,8 +5,9 @@ condition types that it owns. As in upstream Sedna, a condition has two timestam
 lastTransitionTime. Neither timestamp is updated if the condition is unchanged. This avoids needless status writes, each
 of which would wake all watchers of the job.
 
-The conditions Ready, Stalled and FieldsIgnored summarize the status (see `verdicts`). They come first, because Sedna's
-programs and `kubectl get` read the state of a job from its last condition.
+The conditions Ready, Stalled, Crashing and FieldsIgnored summarize the status (see `verdicts`). They come first,
+because Sedna's programs and `kubectl get` read the state of a job from its last condition. While a job is not ready,
+the lastTransitionTime of Ready says since when the current cause has lasted.
 """
 
 from __future__ import annotations
@@ -21,9 +22,9 @@ from informers import Object
 from informers.redaction import redact
 from pysedna import controller
 from pysedna.controller import Context, EventRecorder, rfc3339
-from pysedna.sedna.api.common import FIELDS_IGNORED, READY, STALLED, SUMMARY, is_summary, without_summary
+from pysedna.sedna.api.common import CRASHING, FIELDS_IGNORED, READY, STALLED, SUMMARY, is_summary, without_summary
 from pysedna.sedna.jobs.children.problems import NORMAL, Problem
-from pysedna.sedna.jobs.reconcile.verdicts import Verdict
+from pysedna.sedna.jobs.reconcile.verdicts import Verdict, cause
 
 PENDING = "Pending"
 RUNNING = "Running"
@@ -108,17 +109,22 @@ def conditions_to_store(stored: Sequence[Condition], change: StatusChange, now: 
     put = partial(
         set_condition, now=now, reason=verdict.reason, message=verdict.message, observed_generation=verdict.generation
     )
+    before = find(summary, READY)
     summary = put(summary, READY, verdict.ready)
-    if verdict.is_stalled:
-        summary = put(summary, STALLED, True)
-    else:
-        summary = [condition for condition in summary if condition["type"] != STALLED]
-    if (ignored := verdict.ignored) is not None:
-        summary = put(summary, FIELDS_IGNORED, True, reason=ignored.reason, message=ignored.message)
-    else:
-        summary = [condition for condition in summary if condition["type"] != FIELDS_IGNORED]
+    if verdict.ready is not True and _cause_of(before) != _cause_of(ready := find(summary, READY)):
+        summary = [{**each, "lastTransitionTime": now} if each is ready else each for each in summary]
+    stalled = Problem(verdict.reason, verdict.message) if verdict.is_stalled else None
+    for type, problem in ((STALLED, stalled), (CRASHING, verdict.crashes), (FIELDS_IGNORED, verdict.ignored)):
+        if problem is not None:
+            summary = put(summary, type, True, reason=problem.reason, message=problem.message)
+        else:
+            summary = [condition for condition in summary if condition["type"] != type]
     stage = {"stage": SUMMARY} if any("stage" in condition for condition in others) else {}
     return [*({**condition, **stage} for condition in summary), *others]
+
+
+def _cause_of(ready: Condition | None) -> object:
+    return ready and cause(ready.get("reason", ""), ready.get("message", ""))
 
 
 def problem_fields(problem: Problem | None) -> dict[str, Any]:

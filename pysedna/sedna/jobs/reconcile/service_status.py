@@ -31,6 +31,7 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     FAILED,
     PENDING,
     RUNNING,
+    SUSPENDED,
     Condition,
     StatusChange,
     StatusEvent,
@@ -38,6 +39,7 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     report,
     set_condition,
 )
+from pysedna.sedna.jobs.reconcile.crashes import crashes_of
 from pysedna.sedna.jobs.reconcile.inputs import downloaded_models
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
@@ -52,6 +54,7 @@ class _State:
     active: bool = False
     waits: Sequence[str] = ()
     blocker: Problem | None = None
+    is_scaled_to_zero: bool = False
 
 
 def status(snapshot: JobSnapshot, problem: Problem | None) -> StatusChange:
@@ -78,7 +81,7 @@ def status(snapshot: JobSnapshot, problem: Problem | None) -> StatusChange:
     conditions, failures = report(conditions, FAILED, combine(blockers), now=now)
     events += [StatusEvent("Warning", "workerFailed", failure.message) for failure in failures]
     shown = combine([problem, *blockers]) or waiting
-    verdict = verdicts.of_workers(shown, are_running=waiting is None)
+    verdict = replace(verdicts.of_workers(shown, are_running=waiting is None), crashes=crashes_of(snapshot))
     return StatusChange(fields | problem_fields(shown), conditions, events, verdict)
 
 
@@ -109,7 +112,8 @@ def _state(job: Job[Any], workload: Workload, observed: Observed, is_behind: boo
     is_current = digest == workload.spec_hash and not is_behind
     # A Deployment that stops its old pod first may report the old template's exceeded deadline until it has a new pod.
     blockers = [replace(blocker, is_outdated=not (is_current and own)) for blocker in blockers]
-    return _State(worker, is_current and is_available and not blockers, waits, combine(blockers))
+    serves = is_current and is_available and not blockers
+    return _State(worker, serves, waits, combine(blockers), _is_scaled_to_zero(found))
 
 
 def _state_of_pod(job: Job[Any], workload: Workload, pod: Object, observed: Observed) -> _State:
@@ -120,9 +124,13 @@ def _state_of_pod(job: Job[Any], workload: Workload, pod: Object, observed: Obse
     return _State(workload.worker.type, runs and blocker is None, [wait] if wait else [], blocker)
 
 
+def _is_scaled_to_zero(found: Object) -> bool:
+    return deployments.replicas(found) == 0 and not deployments.is_held(found)
+
+
 def _waits(found: Object, pods: Sequence[Object], observed: Observed) -> list[str]:
     """Return messages that say what an unavailable worker is waiting for, as far as that is known."""
-    if deployments.replicas(found) == 0 and not deployments.is_held(found):
+    if _is_scaled_to_zero(found):
         return [f"Deployment {found.name} is scaled to 0"]
     waits = [detail for pod in pods if (detail := observed.why_pending(pod))]
     if found.deletion_timestamp is not None or deployments.is_recreated(found):
@@ -138,7 +146,8 @@ def _wait_reason(states: Sequence[_State]) -> Problem | None:
     if not missing:
         return None
     message = f"workers not available: {', '.join(state.worker for state in missing)}"
-    return Problem("WorkersUnavailable", "; ".join([message, *(wait for state in missing for wait in state.waits)]))
+    reason = SUSPENDED if all(state.is_scaled_to_zero for state in missing) else "WorkersUnavailable"
+    return Problem(reason, "; ".join([message, *(wait for state in missing for wait in state.waits)]))
 
 
 def _set_running(conditions: Sequence[Condition], waiting: Problem | None, now: str) -> list[Condition]:

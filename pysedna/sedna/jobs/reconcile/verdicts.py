@@ -37,6 +37,13 @@ _PERMANENT = frozenset(
         problems.TOO_LARGE,
     }
 )
+# A kubelet alternates between these reasons while nothing changes.
+_ALTERNATIVES = {"ErrImagePull": "ImagePullBackOff", "ContainerExited": CRASH_LOOP, "RunContainerError": CRASH_LOOP}
+# With these reasons, another message is another mistake. The other messages report how one problem develops.
+_MISTAKES = frozenset(
+    {problems.DATASET_NOT_FOUND, problems.MODEL_NOT_FOUND, problems.SECRET_INVALID, problems.SECRET_NOT_FOUND}
+    | _PERMANENT - {CRASH_LOOP, problems.PROGRESS_DEADLINE_EXCEEDED, problems.ROLLBACK_FAILED, problems.ROLLED_BACK}
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +53,7 @@ class Verdict:
     `generation` is the `observedGeneration` of both conditions. Jobs leave it out: Sedna's own CRDs would drop the
     field, so every reconcile would find a changed condition and give it a new timestamp.
 
-    `ignored` becomes the condition FieldsIgnored. Ignored fields do not keep a job from being ready.
+    `ignored` and `crashes` become the conditions FieldsIgnored and Crashing. Neither keeps a job from being ready.
     """
 
     ready: bool | Literal["Unknown"]
@@ -55,10 +62,16 @@ class Verdict:
     is_stalled: bool = False
     generation: int | None = None
     ignored: Problem | None = None
+    crashes: Problem | None = None
 
 
 RUNS = Verdict(True, "Running", "no problem is known")
 COMPLETE = Verdict(True, "Complete", "all required workers have succeeded")
+
+
+def cause(reason: str, message: str = "") -> tuple[str, str]:
+    """Return a value that stays the same for as long as an object is not ready for one cause."""
+    return _ALTERNATIVES.get(reason, reason), message if reason in _MISTAKES else ""
 
 
 def blocked_by(problem: Problem) -> Verdict:
@@ -79,6 +92,6 @@ def of_workers(problem: Problem | None, *, are_running: bool) -> Verdict:
     """
     if problem is None:
         return RUNS
-    if are_running and problem.reason in problems.NORMAL:
+    if are_running and problem.reason in (*problems.NORMAL, problems.AWAITING_COORDINATOR):
         return Verdict(True, problem.reason, problem.message)
     return blocked_by(problem)

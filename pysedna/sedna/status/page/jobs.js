@@ -2,17 +2,18 @@
 // All jobs: rows with details while there are few, otherwise an index by namespace.
 
 const DETAILED = 40;
-const SINCE = { attention: ["for ", ""], starting: ["starting for ", ""], running: ["running for ", ""], suspended: ["suspended for ", ""], succeeded: ["finished ", " ago"], failed: ["failed ", " ago"] };
+const SINCE = { starting: ["starting for ", ""], running: ["running for ", ""], suspended: ["suspended for ", ""], succeeded: ["finished ", " ago"], failed: ["failed ", " ago"] };
 const rank = (job) => (job.problems.length ? 0 : Object.keys(STATES).indexOf(job.state));
 
 function showJobs(fitting) {
   $("jobs").hidden = !jobs.length;
   showStates(fitting);
-  const shown = search.state ? fitting.filter((job) => isIn(job, search.state)) : fitting, list = $("list");
+  const shown = fitting.filter((job) => !search.state || isIn(job, search.state)), list = $("list");
   const look = shown.length <= DETAILED ? "detailed" : "";
   if (list.className !== look) clear(list);
   className(list, look);
-  if (look) sync(list, shown.toSorted((a, b) => rank(a) - rank(b)), (job) => job.id, makeJob, fillDetailed);
+  shown.sort((a, b) => isExact(b) - isExact(a) || (look ? rank(a) - rank(b) : 0));
+  if (look) sync(list, shown, (job) => job.id, makeJob, fillDetailed);
   else sync(list, [...Map.groupBy(shown, (job) => job.namespace)], ([name]) => name, makeNamespace, fillNamespace);
   $("none").hidden = shown.length > 0;
 }
@@ -40,7 +41,12 @@ function makeNamespace([name]) {
 function fillNamespace(node, [, group]) {
   const [head, rows] = node.children;
   text(head.lastChild, group.length);
-  sync(rows, group, (job) => job.id, makeJob, fillJob);
+  sync(rows, group, (job) => `${job.id} ${job.hasTwin}`, makeIndexed, fillJob);
+}
+function makeIndexed(job) {
+  const node = makeJob(job);
+  if (job.hasTwin) node.append(element("small", "", kindName(job.kind)));
+  return node;
 }
 function makeJob(job) {
   const node = element("div", "", sign(job.state), element("span", "name", job.name));
@@ -58,8 +64,7 @@ function fillJob(node, job) {
 function fillDetailed(node, job) {
   fillJob(node, job);
   if (node.children.length === 2) {
-    const places = element("span", "places detail"), details = [job.namespace, kindName(job.kind)].map((words) => element("span", "dim detail", words));
-    node.append(...details, places, element("time", "dim"));
+    node.append(element("span", "dim namespace", job.namespace), element("span", "dim kind", kindName(job.kind)), element("span", "places"), element("time", "dim"));
   }
   const [places, time] = [...node.children].slice(-2);
   // Without workers, the reason is more useful than an empty cell.
@@ -69,5 +74,8 @@ function fillDetailed(node, job) {
     setSign(part.firstChild, worker.state);
     text(part.lastChild, worker.node || "no node");
   });
-  setSince(time, job.problems[0]?.since ?? job.since, ...SINCE[job.state]);
+  // The conditions of a job do not know every problem, such as a node that is not ready.
+  if (job.state !== "attention") setSince(time, job.since, ...SINCE[job.state]);
+  else if (job.reason) setSince(time, job.since, `${job.reason} for `);
+  else setSince(time, job.problems[0].since, "for ");
 }

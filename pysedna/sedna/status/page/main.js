@@ -11,6 +11,7 @@ function render() {
   text($("cluster"), state.cluster).title = `pysedna ${state.manager.version}`;
   showChoices();
   showProblems(shown);
+  showNotes(shown);
   showRollouts();
   showMap(shown);
   showJobs(shown);
@@ -72,6 +73,7 @@ async function copy(button) {
 document.addEventListener("click", (event) => {
   const { target } = event, at = (name) => target.closest(`[data-${name}]`)?.dataset[name];
   if (target.closest("[data-copy]")) return copy(target.closest("[data-copy]"));
+  if (at("section")) return $(at("section")).scrollIntoView();
   if (target.closest(".close")) return open("");
   const isBlunt = event.pointerType === "touch" && target.closest("#map:not(.named)"); // a finger hits a node, not one of its workers
   const job = isBlunt ? "" : at("job"), node = at("node"), only = at("state");

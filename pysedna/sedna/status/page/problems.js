@@ -22,7 +22,7 @@ function verdict() {
   }
   if (!state.api.synced && !jobs.length) return ["busy", "The manager is starting", "It is reading the jobs from the API server."];
   if (!jobs.length && !state.problems.length) return ["ok", "There are no jobs yet", "Create one with kubectl apply. It appears here within seconds."];
-  const healthy = Object.keys(STATES).map((name) => [jobs.filter((job) => job.state === name && !job.problems.length).length, STATES[name]]);
+  const healthy = Object.keys(STATES).map((name) => [jobs.filter((job) => name !== "attention" && isIn(job, name)).length, STATES[name]]);
   const rest = healthy.filter(([number]) => number).map((words) => words.join(" ")).join(", ");
   if (bad) return ["bad", `${bad} of ${count(jobs.length, "job")} ${bad === 1 ? "needs" : "need"} attention`, rest && `The others: ${rest}.`];
   if (state.problems.length) return ["bad", `${count(state.problems.length, "problem")}, but no job is affected`, rest && `Jobs: ${rest}.`];
@@ -48,7 +48,7 @@ function showVerdict() {
 function showProblems(shownJobs) {
   const ids = new Set(shownJobs.map((job) => job.id)), chosen = new Set(jobs.filter(isChosen).map((job) => job.id));
   // A problem is found through one of its jobs, or through its own text if the menus do not exclude the problem.
-  const isAllowed = ({ jobs, node }) => jobs.some((id) => chosen.has(id)) ||
+  const isAllowed = ({ jobs, node, namespace }) => jobs.some((id) => chosen.has(id)) || (!!namespace && [namespace, ""].includes(search.namespace)) ||
     (search.node ? node === search.node : !jobs.length && searchWords().length > 0);
   const isFound = (problem) => !isSearching() || problem.jobs.some((id) => ids.has(id)) ||
     (isAllowed(problem) && matches(problem.id, problem.title, problem.message, problem.node));
@@ -60,10 +60,16 @@ function showProblems(shownJobs) {
   sync(list, shown, (problem) => problem.id, makeProblem, fillProblem);
 }
 
+function showNotes(shownJobs) {
+  const ids = new Set(shownJobs.map((job) => job.id)), shown = state.notes.filter((note) => note.jobs.some((id) => ids.has(id)));
+  $("notes").hidden = !shown.length;
+  sync($("notes").lastElementChild, shown, (note) => note.id, (note) => makeProblem(note, sign("note")), fillProblem);
+}
+
 const rolloutOf = (problem) => state.rollouts.find((rollout) => rolloutId(rollout) === problem.id);
 
-function makeProblem(problem) {
-  return element("li", "problem", sign(problem.ended ? "failed" : "attention", "new"),
+function makeProblem(problem, mark = sign(problem.ended ? "failed" : "attention", "new")) {
+  return element("li", "problem", mark,
     element("div", "", element("h3"), makeProgress(), element("p", "dim message"), element("p", "affects")),
     element("div", "todo", element("p", "advice"), element("div", "commands")),
     element("div", "when", element("time"), element("div", "dim cut")));
@@ -75,8 +81,8 @@ function fillProblem(node, problem) {
   text(node.querySelector("h3"), problem.title);
   text(node.querySelector(".message"), problem.message);
   text(node.querySelector(".advice"), problem.advice);
-  const commands = [{ purpose: "", command: problem.command }, ...problem.remedies], rollout = rolloutOf(problem), progress = node.querySelector(".progress");
-  sync(node.querySelector(".commands"), commands, JSON.stringify, (one) => element("div", "", ...(one.purpose ? [element("p", "purpose", `${one.purpose}:`)] : []), command(one.command)));
+  fillCommands(node.querySelector(".commands"), problem);
+  const rollout = rolloutOf(problem), progress = node.querySelector(".progress");
   progress.hidden = !rollout;
   if (rollout) fillProgress(progress, rollout);
   setSince(node.querySelector("time"), problem.since);
@@ -85,4 +91,8 @@ function fillProblem(node, problem) {
   const parts = ["Affects ", ...(more ? jobs.slice(0, LISTED) : jobs), ...(more ? ["more"] : [])];
   sync(affects, parts, (id) => id, (id) => (jobs.includes(id) ? jobLink(id) : element("span", "dim", id)));
   if (more) text(affects.lastChild, `and ${more} more`);
+}
+function fillCommands(node, problem) {
+  const commands = [{ purpose: "", command: problem.command }, ...problem.remedies];
+  sync(node, commands, JSON.stringify, (one) => element("div", "", ...(one.purpose ? [element("p", "purpose", `${one.purpose}:`)] : []), command(one.command)));
 }

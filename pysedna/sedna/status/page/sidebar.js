@@ -47,14 +47,7 @@ function showControllers(isStandby) {
   });
 }
 
-function showEvents(list, all, isNamed) {
-  const events = [];
-  for (const event of all) {
-    // What happened to one job within a minute for one reason is listed once.
-    const last = events.at(-1), isSame = event.job && last?.job === event.job && last.reason === event.reason && last.type === event.type;
-    if (isSame && Date.parse(last.time) - Date.parse(event.time) < 60000) last.more += 1;
-    else events.push({ ...event, more: 0 });
-  }
+function showEvents(list, events, isNamed) {
   sync(list, events, ({ time, job, reason, message }) => JSON.stringify([time, job, reason, message]), (event) => {
     const at = element("time", "", clock(event.time)), what = element("div");
     at.dateTime = event.time;
@@ -62,7 +55,7 @@ function showEvents(list, all, isNamed) {
     if (isNamed && event.job) what.append(jobLink(event.job), " ");
     what.append(element("span", "", event.message), element("span", "dim"));
     return element("li", "event", at, what);
-  }, (node, event) => text(node.lastChild.lastChild, event.more ? ` and ${event.more} more` : event.count > 1 ? ` ${event.count} times` : ""));
+  }, (node, event) => text(node.lastChild.lastChild, event.count > 1 ? ` (reported ${event.count} times)` : ""));
 }
 
 function showJob() {
@@ -72,12 +65,13 @@ function showJob() {
   for (const part of document.querySelectorAll("header, main, #about")) part.inert = !!openJob && isNarrow; // the job covers them
   if (!openJob) return;
   if (panel.dataset.shown !== openJob) makePanel(panel, job);
-  const [, , where, gone, wrong, , workers, , conditions, , events] = panel.children;
+  const [, , where, summary, wrong, , workers, , conditions, , events] = panel.children;
   if (job) setSince(where.lastChild, job.created, ", created ", " ago");
-  gone.hidden = !!job;
-  sync(wrong, job?.problems ?? [], (problem) => problem.id, () => element("li", "problem", sign("attention"), element("div", "", element("b"), element("p", "dim"), element("p"))), (node, problem) => {
-    const [title, message, advice] = node.lastChild.children;
+  text(summary, !job ? "This job does not exist any more." : job.problems.length ? "" : job.message);
+  sync(wrong, job?.problems ?? [], (problem) => problem.id, () => element("li", "problem", sign("attention"), element("div", "", element("b"), element("p", "dim"), element("p"), element("div"))), (node, problem) => {
+    const [title, message, advice, commands] = node.lastChild.children;
     text(title, problem.title), text(message, problem.message), text(advice, problem.advice);
+    fillCommands(commands, problem);
   });
   sync(workers, job?.workers ?? [], (worker) => worker.role, (worker) => element("li", "", sign(worker.state), element("span", "", worker.role), element("span"), element("time", "dim")), (node, worker) => {
     setSign(node.firstChild, worker.state);
@@ -97,7 +91,7 @@ function makePanel(panel, job) {
   title.tabIndex = -1;
   panel.dataset.shown = openJob;
   panel.replaceChildren(element("button", "close", "Close"), title, element("p", "dim", `${kindName(kind)} in ${namespace}`, element("time")),
-    element("p", "dim", "This job does not exist any more."), element("ul"), element("h3", "", "Workers"), element("ul", "at-work"),
+    element("p"), element("ul"), element("h3", "", "Workers"), element("ul", "at-work"),
     element("h3", "", "Conditions"), element("ul"), element("h3", "", "Events"), element("ul"), element("h3", "", "Find out more"),
     command(["kubectl", "describe", one, name, "-n", namespace]), command(["kubectl", "get", "pods", "-n", namespace, "-l", `${one}.sedna.io/name=${name}`, "-o", "wide"]));
   panel.scrollTop = 0;

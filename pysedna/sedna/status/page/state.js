@@ -1,10 +1,10 @@
 
 // What the page shows: the last state of the cluster, the search, and the open job.
 
-const STATES = { attention: "need attention", starting: "starting", running: "running", suspended: "suspended", succeeded: "finished", failed: "failed" };
+const STATES = { attention: "need attention", starting: "starting", running: "running", suspended: "suspended", succeeded: "finished", failed: "failed earlier" };
 const hasEnded = ({ state }) => state === "succeeded" || state === "failed";
-/* A job that has just failed is in two states: it has failed, and it needs attention. */
-const isIn = (job, name) => (name === "attention" ? job.problems.length > 0 : job.state === name);
+/* Each job is counted once. A job that has just failed needs attention. */
+const isIn = (job, name) => name === (job.problems.length ? "attention" : job.state);
 const collator = new Intl.Collator(undefined, { numeric: true });
 
 let state = null; // as the manager sent it
@@ -19,7 +19,7 @@ function take(next) {
   if (!next.api.synced && jobs.length) {
     // A manager that has just started knows nothing yet, but this page does.
     const problems = [...next.problems.filter((problem) => problem.blocks), ...state.problems.filter((problem) => !problem.blocks)];
-    next = { ...next, problems, jobs: state.jobs, nodes: state.nodes, events: state.events, rollouts: state.rollouts };
+    next = { ...next, problems, notes: state.notes, jobs: state.jobs, nodes: state.nodes, events: state.events, rollouts: state.rollouts };
   }
   state = next;
   const gone = new Set(next.nodes.filter((node) => !node.ready).map((node) => node.name));
@@ -27,11 +27,13 @@ function take(next) {
     const workers = job.workers.map((worker) => (gone.has(worker.node) && !hasEnded(worker) ? { ...worker, state: "lost", reason: "unknown" } : worker));
     const nodes = [...new Set(workers.map((worker) => worker.node))], id = `${job.kind}/${job.namespace}/${job.name}`;
     const pods = [...workers, ...job.downloads].flatMap((worker) => [worker.pod, worker.role, worker.node]);
-    const words = [id, `${job.kind}/${job.name}`, kindName(job.kind), ...pods];
+    const words = [id, `${job.kind}/${job.name}`, kindName(job.kind), job.reason, ...pods];
     return { ...job, id, workers, nodes, words, problems: [] };
   });
   jobs.sort((a, b) => collator.compare(a.namespace, b.namespace) || collator.compare(a.name, b.name));
   jobById = new Map(jobs.map((job) => [job.id, job]));
+  for (const twins of Map.groupBy(jobs, (job) => `${job.namespace}/${job.name}`).values()) for (const job of twins) job.hasTwin = twins.length > 1;
+  for (const note of next.notes) for (const id of note.jobs) jobById.get(id)?.words.push(note.message);
   for (const problem of next.problems) {
     for (const job of problem.jobs.map((id) => jobById.get(id)).filter(Boolean)) {
       job.problems.push(problem);
@@ -50,6 +52,7 @@ function matches(...texts) {
 }
 const isChosen = (job) => (!search.kind || job.kind === search.kind) && (!search.namespace || job.namespace === search.namespace) &&
   (!search.node || job.nodes.includes(search.node));
+const isExact = (job) => [job.name, `${job.namespace}/${job.name}`, `${job.kind}/${job.name}`, job.id].some((name) => searchWords().includes(name.toLowerCase()));
 const found = () => jobs.filter((job) => isChosen(job) && matches(...job.words));
 
 /* A link that opens a job. It depends only on the id, so it never has to be updated. */
