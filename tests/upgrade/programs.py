@@ -73,7 +73,7 @@ class Version:
 
     def install(self) -> None:
         """Apply the CRDs and the roles that this version generates for the operators, and ships for Sedna."""
-        files = [self.source / "deploy/crds.yaml", self.source / "deploy/rbac.yaml"]
+        files = [self.source / f"deploy/{name}.yaml" for name in ("crds", "rbac", "edge")]
         for name in OPERATORS:
             self.run("-m", "pysedna", "manifests", f"{name}.py", f"--output={name}-manifests")
             files += [self.folder / f"{name}-manifests/{part}.yaml" for part in ("namespace", "crds", "rbac")]
