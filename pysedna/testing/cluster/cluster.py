@@ -130,6 +130,7 @@ class LocalCluster:
         nodes = self._process_nodes
         access = PodAccess(nodes.layout, nodes.names) if nodes is not None else None
         self._server = ApiServer(**self._options, first_version=_first_version(), pod_access=access)
+        self._server.backend.store.has_garbage_collector = self._with_controllers
         self._server.start()
         descriptor, path = tempfile.mkstemp(prefix="pysedna-", suffix=".kubeconfig")
         self._cleanup.callback(Path(path).unlink, missing_ok=True)

@@ -4,6 +4,8 @@ The rules are the same as in the API server's generic registry. The store does n
 of a garbage collector. The finalizers `orphan` and `foregroundDeletion` tell the collector the propagation policy.
 """
 
+from dataclasses import replace
+
 from informers import Json
 from informers.objects import rfc3339, unix_time
 from pysedna.testing.apiserver.store.failures import FieldError, conflict, invalid
@@ -13,6 +15,8 @@ from pysedna.testing.apiserver.store.types import DeleteOptions, Stored
 ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"
 _DEFAULT_GRACE = 30
+# For compatibility with its first versions, Kubernetes orphans the pods of these kinds unless a request says otherwise.
+_ORPHANING = ("jobs.batch", "replicationcontrollers")
 
 
 def check(table: Table, old: Stored, options: DeleteOptions) -> None:
@@ -34,6 +38,14 @@ def check(table: Table, old: Stored, options: DeleteOptions) -> None:
             f"in record ({old.version}). The object might have been modified"
         )
         raise conflict(table.resource, old.key.name, text, word=table.resource.kind)
+
+
+def with_default_policy(table: Table, old: Json, options: DeleteOptions) -> DeleteOptions:
+    """Return the options with the policy of the kind, unless the request or a finalizer names a policy."""
+    has_policy = options.propagation or FOREGROUND in (old["metadata"].get("finalizers") or ())
+    return (
+        options if has_policy or table.resource.qualified not in _ORPHANING else replace(options, propagation="Orphan")
+    )
 
 
 def mark(table: Table, old: Json, options: DeleteOptions, now: float) -> Json | None:

@@ -45,6 +45,8 @@ class Store:
         self._committed = committed
         self._tables: dict[str, Table] = {}
         self._held_events = 0
+        self.has_garbage_collector = False
+        """Whether anything removes the finalizer `orphan`. Otherwise no kind gets that finalizer by default."""
         self.version = version
         """The resource version of the last write."""
         self.compacted = version
@@ -253,6 +255,8 @@ class Store:
         options = options or DeleteOptions()
         old = self.get(resource, key)
         deletion.check(table, old, options)
+        if self.has_garbage_collector:
+            options = deletion.with_default_policy(table, old.object, options)
         marked = deletion.mark(table, old.object, options, self._now())
         if marked is None:
             return Deletion(self._remove(table, old, dry_run), gone=True)
