@@ -2,6 +2,7 @@
 
 import json
 import logging
+import sys
 from collections.abc import Callable
 from concurrent.futures import Future
 from pathlib import Path
@@ -35,11 +36,11 @@ _REASONS = {413: "RequestEntityTooLarge", 415: "UnsupportedMediaType"}
 class ApiServer:
     """An HTTP API server on top of a `Registry`.
 
-    The constructor opens the state file, and raises `StateFileError` if the file cannot be used.
+    The constructor opens the state file, and raises `StateFileError` if the file cannot be used. On a loopback address
+    of Linux, the server rejects the other users of the machine.
 
     :param first_version: the first resource version of a new cluster.
-    :param pod_access: serves logs and exec for nodes that run pods as processes. If it is given, requests from other
-        users of this machine are rejected.
+    :param pod_access: serves logs and exec for nodes that run pods as processes.
     """
 
     def __init__(
@@ -63,7 +64,7 @@ class ApiServer:
         self._handlers = Handlers(
             self.backend, self._hub, bookmark_interval=bookmark_interval, stall=stall, pod_access=pod_access
         )
-        self._check_peer = PeerCheck() if pod_access is not None else None
+        self._check_peer = PeerCheck() if is_loopback(host) and sys.platform == "linux" else None
         self._http = HttpServer(
             "localcluster-server",
             self._handle,

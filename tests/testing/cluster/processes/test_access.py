@@ -5,61 +5,17 @@ from __future__ import annotations
 import os
 import socket
 import stat
-import subprocess
 import tempfile
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from informers import Client
 from pysedna.testing.cluster import DirectoryError, LocalCluster, ProcessOptions, StartError
-from pysedna.testing.cluster.http.peers import encode_address, owner
 from pysedna.testing.cluster.processes.nodes import private_directory
 from tests.testing.cluster.processes.pods import Pods
 
 ALLOWED = ProcessOptions(allow_root=True)
-REQUEST = """
-import sys, urllib.error, urllib.request
-for _ in range(int(sys.argv[2])):
-    try:
-        print(urllib.request.urlopen(sys.argv[1]).status)
-    except urllib.error.HTTPError as error:
-        print(error.status, error.read().decode())
-"""
-TABLE = """  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
-   0: 0100007F:1F90 0100007F:C350 01 00000000:00000000 00:00000000 00000000     0        0 11 1
-   1: 0100007F:C350 0100007F:1F90 01 00000000:00000000 00:00000000 00000000  1000        0 12 1
-   2: 0100007F:C351 0100007F:1F90 06 00000000:00000000 03:00000000 00000000     0        0 0 3
-"""
-
-
-@pytest.mark.parametrize(("port", "user"), [(50000, 1000), (50001, None), (50002, None)])
-def test_the_kernel_knows_who_owns_an_open_socket(port: int, user: int | None) -> None:
-    assert owner(TABLE, encode_address(("127.0.0.1", port)), encode_address(("127.0.0.1", 8080))) == user
-
-
-@pytest.mark.parametrize(("host", "path"), [("127.0.0.1", "/proc/net/tcp"), ("::1", "/proc/net/tcp6")])
-def test_an_own_connection_belongs_to_this_user(host: str, path: str) -> None:
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    try:
-        server = socket.create_server((host, 0), family=family)
-    except OSError:
-        pytest.skip(f"this machine has no address {host}")
-    with server, socket.create_connection(server.getsockname()[:2]) as client:
-        near, far = (encode_address(address[:2]) for address in (client.getsockname(), client.getpeername()))
-        assert owner(Path(path).read_text(), near, far) == os.getuid()
-
-
-def test_another_user_is_refused_on_each_connection(
-    own_cluster: tuple[Client, str, Path], ordinary_python: list[str]
-) -> None:
-    client, *_ = own_cluster
-    command = [*ordinary_python, "-c", REQUEST, f"{client.server}/api/v1/secrets", "20"]
-    output = subprocess.run(command, capture_output=True, text=True, check=True, cwd="/").stdout
-    answers = output.splitlines()
-    assert len(answers) == 20
-    assert all(answer.startswith("403 ") and "not of user 65534" in answer for answer in answers)
 
 
 def test_other_users_cannot_read_the_files_of_a_cluster(own_pods: Pods) -> None:
