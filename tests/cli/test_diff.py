@@ -243,7 +243,7 @@ def test_the_flag_lets_no_other_client_write_during_the_import(operator: Operato
 def test_the_flag_allows_connections_to_other_servers(operator: Operator) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         action = f"socket.create_connection({server.getsockname()}).close()"
-        assert operator.diff({"connection": action}, "--allow-side-effects").returncode == 0
+        assert operator.diff({"connection": action}, "--allow-side-effects", tail="import psycopg").returncode == 0
 
 
 @pytest.mark.parametrize(
@@ -253,9 +253,11 @@ def test_the_flag_allows_connections_to_other_servers(operator: Operator) -> Non
         ("missing", "", 2, "serviceaccount/missing does not exist"),
         ("exit", "1 / 0", 2, "ZeroDivisionError"),
         ("exit", "swallowed(lambda: os.system('true'))", 2, "it tried to start a subprocess"),
+        ("exit", "import psycopg", 2, "import psycopg, which connects from compiled code, without --allow"),
+        ("exit", "with contextlib.suppress(ImportError): import pymssql", 0, "1 object: no changes"),
         ("exit", HANG, 2, "ServiceAccount default/exit has not returned"),
     ],
-    ids=["no changes", "unknown object", "broken module", "refusal during the import", "hang"],
+    ids=["no changes", "unknown object", "broken module", "refusal during the import", "C", "absent C", "hang"],
 )
 def test_only_a_complete_preview_without_changes_exits_with_0(
     operator: Operator, name: str, tail: str, code: int, text: str

@@ -68,8 +68,9 @@ class DiffOptions:
 @click.option(
     "--allow-side-effects",
     is_flag=True,
-    help="Run lifespans, and allow subprocesses and connections outside the cluster. What they do is real, so check "
-    "context.dry_run. Other Kubernetes clients, such as lightkube or kubectl, still cannot use the cluster.",
+    help="Run lifespans, and allow subprocesses, compiled clients and connections outside the cluster. What they do "
+    "is real, so check context.dry_run. Other Kubernetes clients, such as lightkube or kubectl, still cannot use the "
+    "cluster.",
 )
 @click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format.")
 @connection_options
@@ -81,14 +82,14 @@ def command(**values: Any) -> None:
 
     Your functions are really executed. Writes through pysedna's clients become dry runs. Exec requests, proxy requests
     and writes with Client.raw are blocked. Lifespans (the operator's startup and cleanup code), other network
-    connections and subprocesses are blocked too. If a reconcile does something that is blocked, its object is reported
-    as "not previewed". Finalizers, tasks, runnables and the webhooks of CONTROLLER do not run. Log messages and printed
-    output are discarded.
+    connections and subprocesses are blocked too, and so is the import of well-known clients that connect from compiled
+    code, such as psycopg and grpcio. If a reconcile does something that is blocked, its object is reported as "not
+    previewed". Finalizers, tasks, runnables and the webhooks of CONTROLLER do not run. Log messages and printed output
+    are discarded.
 
-    Some side effects cannot be blocked: file access, processes that multiprocessing spawns, libraries that connect
-    from C (such as psycopg, grpcio and uvloop), and programs that find the cluster without $KUBECONFIG. Your code
-    should skip these if context.dry_run is true. A thread that outlives your function cannot write to the cluster, but
-    its attempt might not be reported.
+    Some side effects cannot be blocked: file access, processes that multiprocessing spawns, other compiled code, and
+    programs that find the cluster without $KUBECONFIG. Your code should skip these if context.dry_run is true. A thread
+    that outlives your function cannot write to the cluster, but its attempt might not be reported.
 
     Even with --allow-side-effects, only pysedna's clients can use the cluster, because the requests of other clients
     cannot be turned into dry runs. Other Python libraries cannot connect to an API server in your kubeconfig, or to the

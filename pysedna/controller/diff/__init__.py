@@ -1,9 +1,9 @@
 """Finds out what the reconcilers of a manager would change, without changing the cluster. Used by `pysedna diff`.
 
 1. The module `guard` restricts the process before the operator is imported. The operator's clients then send all
-   requests through the module `dry_run`. The operator can neither open other connections nor start programs. If the
-   user allows such side effects, the modules `api_servers` and `rejecting_server` still keep other Kubernetes clients
-   away from the cluster.
+   requests through the module `dry_run`. The operator can have none of the `side_effects`, such as other connections.
+   If the user allows them, the modules `api_servers` and `rejecting_server` still keep other Kubernetes clients away
+   from the cluster.
 2. The module `runner` reconciles each object once (a `Trial`), and reconciles it again if the status changes. The
    module `dry_run` sends the writes as dry runs, and keeps the results in a `Recording`.
 3. The module `changes` compares each result with the stored object. The module `effects` works out what the change

@@ -1,11 +1,9 @@
 """Keeps the operator's own code from changing anything while it is previewed.
 
-By default, the operator's code can neither open connections nor start programs. If the user allows side effects, the
-code can do both, but it still cannot reach a cluster except through pysedna's own clients. Other connections to an API
-server are rejected (see `ApiServers`), and subprocesses are directed to a fake API server (see `RejectingServer`).
-
-The guard prevents accidents, but it is not a sandbox. It relies on Python's audit hooks. These hooks do not see what C
-libraries do, and code can evade them deliberately.
+By default, the operator's code can neither open connections, nor start programs, nor import a client that connects from
+compiled code (see `side_effects`). If the user allows side effects, the code can do all that, but it still cannot reach
+a cluster except through pysedna's own clients. Other connections to an API server are rejected (see `ApiServers`), and
+subprocesses are directed to a fake API server (see `RejectingServer`).
 """
 
 from __future__ import annotations
@@ -17,29 +15,19 @@ import re
 import subprocess
 import sys
 from collections.abc import Callable, Mapping
+from importlib.machinery import PathFinder
 from typing import Any
 
 from informers.rest import wrap_new_clients
 from pysedna.controller.diff.api_servers import ApiServers
 from pysedna.controller.diff.dry_run import DryRun
 from pysedna.controller.diff.rejecting_server import RejectingServer
+from pysedna.controller.diff.side_effects import CONNECTIONS, LOOKUP, PROGRAMS, compiled_client, describe_address
 
 WITHOUT_FLAG = "without --allow-side-effects"
 
-_CONNECTIONS = frozenset({"socket.connect", "socket.sendto", "socket.sendmsg"})
 # These transport methods call the user's `on_request` and `on_warning` hooks. The hooks count as operator code.
 _CALLERS_OF_HOOKS = frozenset({"Transport._trace", "Transport._report_warnings"})
-# The audit events that start a program. Each value holds two indexes into the event's arguments: the index of the
-# command line, and the index of the environment.
-_PROGRAMS: Mapping[str, tuple[int | None, int | None]] = {
-    "subprocess.Popen": (1, 3),
-    "_posixsubprocess.fork_exec": (1, None),
-    "os.system": (0, None),
-    "os.exec": (1, 2),
-    "os.posix_spawn": (1, 2),
-    "os.fork": (None, None),
-    "os.forkpty": (None, None),
-}
 _CHOOSES_CLUSTER = re.compile(r"kubeconfig|--(kube-)?context|--kube-apiserver", re.IGNORECASE)
 
 
@@ -79,12 +67,15 @@ class _Guard:
     def audit(self, event: str, arguments: tuple[Any, ...]) -> None:
         # We recognize an API server by its host name as well as by its IP address, because a host may have many
         # addresses. Only the audit event of a DNS lookup shows the host name, so check lookups as well as connections.
-        if event == "socket.getaddrinfo":
+        if event == LOOKUP:
             self._check_address(*arguments[:2])
-        elif event in _CONNECTIONS:
+        elif event in CONNECTIONS:
             self._check_connection(arguments[1])
-        elif event in _PROGRAMS and not _is_in_client():
-            self._check_program(*(None if index is None else arguments[index] for index in _PROGRAMS[event]))
+        elif self._rejecting_server is None and (client := compiled_client(event, arguments)):
+            if PathFinder.find_spec(client):  # many libraries only try whether such a client is installed
+                self._dry_run.reject(f"import {client}, which connects from compiled code, {WITHOUT_FLAG}")
+        elif event in PROGRAMS and not _is_in_client():
+            self._check_program(*(None if index is None else arguments[index] for index in PROGRAMS[event]))
             # A forked process inherits this audit hook, but cannot tell us what the hook has blocked there. So mark the
             # preview as incomplete.
             if event.startswith("os.fork"):
@@ -99,9 +90,8 @@ class _Guard:
     def _check_connection(self, address: object) -> None:
         if isinstance(address, tuple):
             self._check_address(*address[:2])
-            address = f"{address[0]}:{address[1]}"
         if self._rejecting_server is None and not _is_in_client():
-            self._dry_run.reject(f"connect to {address} {WITHOUT_FLAG}")
+            self._dry_run.reject(f"connect to {describe_address(address)} {WITHOUT_FLAG}")
 
     def _check_program(self, command: Any, environment: Mapping[Any, Any] | None) -> None:
         # The error messages do not quote the program's arguments, because the arguments may contain a password.
