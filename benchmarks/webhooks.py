@@ -23,7 +23,7 @@ from programs import PEERS
 from report import Figures, Table
 from setting import Setting
 
-from pysedna.testing.certificate import self_signed
+from pysedna.testing.control_plane.certificate import self_signed
 from pysedna.testing.control_plane.ports import free_ports
 
 CPU = "CPU ms per request"

@@ -7,7 +7,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from informers.support import needs_extra
-from pysedna.testing.certificate import self_signed
+from pysedna.testing.control_plane.certificate import self_signed
 from pysedna.testing.control_plane.control_plane import ControlPlane
 from pysedna.testing.control_plane.download import install_binaries
 from pysedna.testing.control_plane.errors import (

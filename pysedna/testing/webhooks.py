@@ -6,14 +6,14 @@ import base64
 import secrets
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from informers import Client, Json, NotFoundError, ObjectLike
+from informers import Client, Json, Object, ObjectLike
 from informers.objects import as_mapping
 from informers.support import checked
 from pysedna.controller import Manager
@@ -27,14 +27,22 @@ from pysedna.controller.webhooks.configurations import (
 )
 from pysedna.controller.webhooks.conversion import with_conversion_webhook
 from pysedna.serving.addresses import is_loopback
-from pysedna.testing.certificate import self_signed
-from pysedna.testing.control_plane.install import create_or_replace, install_crds, wait_until
+from pysedna.testing.control_plane.certificate import self_signed
+from pysedna.testing.control_plane.install import (
+    create_or_replace,
+    delete_exactly,
+    find,
+    install_crds,
+    name_taken,
+    wait_until,
+)
 from pysedna.testing.permissions import unobserved
 
 if TYPE_CHECKING:
     from pysedna.admission.review import Request, Response
 
 _HOST = "127.0.0.1"
+_PROBE = "probe.pysedna.io"
 _WAIT_SECONDS = 60.0
 
 
@@ -66,8 +74,8 @@ def local_webhooks(
         not run a listed function, and uses the stand-in as the resource that the function would have provided
     :raises ApiError: a webhook configuration or a CRD is rejected
     :raises ServerStartError: the API server has not called the webhook server within a minute
-    :raises ValueError: the client is a `FakeClient` or connects to a remote cluster, or the conversions do not match
-        the versions of `crds`
+    :raises ValueError: the client is a `FakeClient` or connects to a remote cluster, the conversions do not match the
+        versions of `crds`, or the cluster has a webhook configuration with the manager's name that no test has created
     """
     # pysedna.admission needs an extra that might not be installed. Import it only here, because pytest imports
     # pysedna.testing in every project that has pysedna installed.
@@ -86,6 +94,7 @@ def local_webhooks(
         probe.configure([])
         yield
         return
+    probe.check_name()
     manager.runtime.use_stand_ins(lifespans)
     with ExitStack() as stack:
         if manager.webhooks():
@@ -119,7 +128,7 @@ class _Probe:
     An API server reads webhook configurations from a cache, and does not report when a change has reached that cache.
     To find out, each configuration gets an extra webhook that matches only Leases with a random label. This class
     repeatedly creates such a Lease as a dry run. Once the API server calls the extra webhook, the new configuration is
-    in effect.
+    in effect. That webhook also shows that a configuration is from a test, and may be replaced or deleted.
     """
 
     def __init__(self, client: Client, name: str) -> None:
@@ -130,7 +139,7 @@ class _Probe:
     def webhook(self, client_config: Json) -> Json:
         rule = {"apiGroups": ["coordination.k8s.io"], "apiVersions": ["v1"], "resources": ["leases"]}
         return {
-            "name": "probe.pysedna.io",
+            "name": _PROBE,
             "admissionReviewVersions": ["v1"],
             "clientConfig": client_config,
             "rules": [{**rule, "operations": ["CREATE"]}],
@@ -144,18 +153,32 @@ class _Probe:
         self._called.add(kind)
         return allow()
 
+    def check_name(self) -> None:
+        """Raise ValueError if a configuration has our name, but is not from a test."""
+        for found in self._existing():
+            if not _is_of_test(found):
+                raise name_taken(found)
+
     def configure(self, configurations: Sequence[Json]) -> None:
         kinds = {configuration["kind"] for configuration in configurations}
         for configuration in configurations:
             create_or_replace(self._client, configuration)
-        for kind in {MUTATING, VALIDATING} - kinds:
-            with suppress(NotFoundError):
-                self._client.resource(API_VERSION, kind).delete(self._name)
+        for found in self._existing():
+            if found.kind not in kinds and _is_of_test(found):
+                delete_exactly(self._client, found)
         what = f"the API server to use the webhook configurations {self._name!r}"
         wait_until(lambda: self._kinds_in_effect() == kinds, what, time.monotonic() + _WAIT_SECONDS)
+
+    def _existing(self) -> list[Object]:
+        found = (find(self._client, API_VERSION, kind, self._name) for kind in (MUTATING, VALIDATING))
+        return [each for each in found if each is not None]
 
     def _kinds_in_effect(self) -> set[str]:
         self._called.clear()
         metadata = {"generateName": "probe-", "namespace": "default", "labels": self._labels}
         self._client.resource("coordination.k8s.io/v1", "Lease").create({"metadata": metadata}, dry_run=True)
         return self._called
+
+
+def _is_of_test(configuration: Object) -> bool:
+    return any(hook["name"] == _PROBE for hook in configuration.get("webhooks") or ())

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
 from informers import InvalidError, NotFoundError
 from pysedna.controller import AdmissionRequest, CustomResource, Manager
-from pysedna.testing import FakeClient, local_webhooks
+from pysedna.testing import FakeClient, install_webhooks, local_webhooks
 from tests.support.cluster import Cluster
 
 
@@ -67,3 +68,34 @@ def test_a_manager_without_webhooks_does_not_need_openssl(
     monkeypatch.setenv("PATH", "")
     with local_webhooks(Manager(embedded_cluster.client, name="none")):
         pass
+
+
+@pytest.fixture
+def deployed(embedded_cluster: Cluster, namespace: str) -> Iterator[Any]:
+    """The webhook configuration of a deployed operator, which matches no request."""
+    service = {"service": {"name": "a", "namespace": "b"}}
+    hook = {"name": "a.example.com", "admissionReviewVersions": ["v1"], "sideEffects": "None", "clientConfig": service}
+    resource = embedded_cluster.client.resource("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration")
+    created = resource.create({"metadata": {"name": namespace}, "webhooks": [hook]})
+    yield created
+    assert resource.get(created.key) == created
+    resource.delete(created.key)
+
+
+def test_a_deployed_configuration_of_the_same_name_is_neither_replaced_nor_deleted(
+    embedded_cluster: Cluster, deployed: Any
+) -> None:
+    manager = Manager(embedded_cluster.client, name=deployed.name)
+    with local_webhooks(manager):
+        pass
+    manager.webhook(ConfigMap, default=default)
+    with pytest.raises(ValueError, match="which no test has created"), local_webhooks(manager):
+        pass
+
+
+def test_install_webhooks_redirects_no_deployed_configuration_of_an_existing_cluster(
+    embedded_cluster: Cluster, deployed: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("USE_EXISTING_CLUSTER", "true")
+    with pytest.raises(ValueError, match="which no test has created"):
+        install_webhooks(embedded_cluster.client, [deployed], url="https://127.0.0.1:1", authority=b"")

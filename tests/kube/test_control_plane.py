@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+import urllib3
 
 from informers import Client, ObjectKey
 from informers.errors import (
@@ -254,6 +255,20 @@ def test_an_existing_cluster_is_used_and_left_without_our_users(plane: ControlPl
     roles = plane.client.resource("rbac.authorization.k8s.io/v1", "ClusterRole").list().items
     assert [role.name for role in roles if role.name.endswith(":guest")] == []
     assert plane.client.raw("GET", "/readyz") == b"ok"
+
+
+def test_a_role_of_an_existing_cluster_outlives_a_user_of_its_name(plane: ControlPlane, existing: ControlPlane) -> None:
+    roles = plane.client.resource("rbac.authorization.k8s.io/v1", "Role")
+    role = roles.create({"metadata": {"name": "namesake", "namespace": "default"}})
+    with existing:
+        existing.add_user("namesake", rules=[READ_PODS])
+    assert roles.get(role.key) == role
+
+
+def test_etcd_rejects_a_client_without_the_certificate(plane: ControlPlane) -> None:
+    pool = urllib3.PoolManager(ca_certs=str(plane.folder / "tls.crt"), retries=False)
+    with pool, pytest.raises((urllib3.exceptions.SSLError, urllib3.exceptions.ProtocolError)):
+        pool.request("POST", f"{plane._servers._etcd_url}/v3/kv/range", json={"key": "AA=="})
 
 
 def test_an_existing_cluster_cannot_be_disturbed(existing: ControlPlane) -> None:

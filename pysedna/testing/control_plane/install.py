@@ -6,6 +6,7 @@ import base64
 import json
 import time
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -13,6 +14,7 @@ from informers import AlreadyExistsError, ApiError, Client, ConflictError, NotFo
 from informers.objects import as_mapping
 from informers.support import checked
 from pysedna.testing.control_plane.errors import ServerStartError
+from pysedna.testing.control_plane.settings import Settings
 
 _POLL = 0.05
 
@@ -33,6 +35,27 @@ def create_or_replace(client: Client, definition: Definition) -> Object:
             return resource.replace({**definition, "metadata": {**metadata, **version}})
         except (ConflictError, NotFoundError):
             continue  # the object was changed or deleted in the meantime
+
+
+def find(client: Client, api_version: str, kind: str, name: str) -> Object | None:
+    """Return a cluster-scoped object, or None if it does not exist."""
+    with suppress(NotFoundError):
+        return client.resource(api_version, kind).get(name)
+    return None
+
+
+def delete_exactly(client: Client, obj: Object) -> None:
+    """Delete an object, unless it is gone or another object has taken its name."""
+    with suppress(NotFoundError, ConflictError):
+        client.resource(obj.api_version, obj.kind).delete(obj.key, uid=obj.uid)
+
+
+def name_taken(configuration: Object) -> ValueError:
+    """Return the error for a webhook configuration that a test must not replace."""
+    return ValueError(
+        f"the cluster already has the {configuration.kind} {configuration.name!r}, which no test has created: "
+        "use another name or another cluster"
+    )
 
 
 def install_crds(client: Client, definitions: Iterable[ObjectLike], *, timeout: float) -> None:
@@ -68,9 +91,14 @@ def install_webhooks(client: Client, configurations: Iterable[ObjectLike], *, ur
         every ``clientConfig.service`` is replaced by this URL, with the ``path`` of the service reference appended.
     :param authority: the CA certificate, in PEM format, with which the API server verifies the webhook server
     :raises ApiError: a configuration is rejected
+    :raises ValueError: ``USE_EXISTING_CLUSTER`` is set, and a configuration of the same name calls a Service there
     """
-    bundle = base64.b64encode(authority).decode()
-    for configuration in map(as_mapping, configurations):
+    bundle, manifests = base64.b64encode(authority).decode(), [*map(as_mapping, configurations)]
+    for each in manifests if Settings.from_environment().use_existing_cluster else ():
+        found = find(client, each["apiVersion"], each["kind"], each["metadata"]["name"])
+        if found is not None and any("service" in hook["clientConfig"] for hook in found.get("webhooks") or ()):
+            raise name_taken(found)
+    for configuration in manifests:
         hooks = [
             {**hook, "clientConfig": _at_url(hook["clientConfig"], url, bundle)} for hook in configuration["webhooks"]
         ]

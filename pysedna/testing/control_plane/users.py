@@ -9,13 +9,12 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from informers import Client, NotFoundError, ObjectKey
+from informers import Client, Object
 from informers.support import write_private
 from pysedna.testing.control_plane.credentials import for_user
 from pysedna.testing.control_plane.install import wait_until
@@ -46,16 +45,19 @@ def create_user(
     rules: Sequence[Rule],
     namespace: str | None,
     timeout: float,
+    created: list[Object],
 ) -> User:
     """Create a user, and wait until its rules are in effect.
 
     Raises AlreadyExistsError if the name is taken, and ServerStartError after `timeout` seconds.
+
+    :param created: gets each object as soon as it exists.
     """
     home = namespace or "default"
     account = {"name": name, "namespace": home}
-    admin.resource("v1", "ServiceAccount").create({"metadata": account})
+    created.append(admin.resource("v1", "ServiceAccount").create({"metadata": account}))
     for kind, body in _grants(name, home, rules, namespaced=namespace is not None).items():
-        admin.resource(f"{_RBAC}/v1", kind).create(body)
+        created.append(admin.resource(f"{_RBAC}/v1", kind).create(body))
     full_name = f"system:serviceaccount:{home}:{name}"
     file = directory / f"{home}-{name}.kubeconfig"
     write_private(file, for_user(kubeconfig, user=full_name, token=_token(admin, home, name)))
@@ -64,19 +66,6 @@ def create_user(
     for rule in rules:
         wait_until(partial(_may, client, _attributes(rule, namespace)), f"the permissions of user {name}", deadline)
     return User(full_name, str(file), client)
-
-
-def delete_user(admin: Client, user: User) -> None:
-    """Delete the objects that `create_user` has created for a user, skipping any that no longer exist."""
-    home, name = user.name.split(":")[-2:]
-    cluster_wide = _cluster_wide_name(name, home)
-    for kind in ("RoleBinding", "Role"):
-        with suppress(NotFoundError):
-            admin.resource(f"{_RBAC}/v1", kind).delete(ObjectKey(home, name))
-        with suppress(NotFoundError):
-            admin.resource(f"{_RBAC}/v1", f"Cluster{kind}").delete(ObjectKey("", cluster_wide))
-    with suppress(NotFoundError):
-        admin.resource("v1", "ServiceAccount").delete(ObjectKey(home, name))
 
 
 def _cluster_wide_name(name: str, home: str) -> str:

@@ -21,8 +21,8 @@ from unittest import mock
 from informers.objects.views import Json
 from pysedna import crd
 from pysedna.testing import LocalCluster
-from pysedna.testing.certificate import self_signed
 from pysedna.testing.control_plane.binaries import find_binaries
+from pysedna.testing.control_plane.certificate import self_signed
 from pysedna.testing.control_plane.settings import Settings, variable
 from tests.controller.stateful_set_histories.operator import Database
 from tests.controller.stateful_set_histories.world import World
