@@ -33,7 +33,7 @@ class _Guard:
     def __init__(self) -> None:
         self.threads: WeakSet[threading.Thread] = WeakSet()
         self.rejected: list[PermissionError] | None = None
-        """The errors of the running check, or None between checks."""
+        """The errors of the current run, or None between runs."""
 
     def check(self, event: str, arguments: tuple[Any, ...]) -> None:
         if self.rejected is None or threading.current_thread() not in self.threads:
