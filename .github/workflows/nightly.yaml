@@ -1,4 +1,4 @@
-# The slow tests, the versions that pull requests do not try, and the random histories.
+# The slow tests, the versions that pull requests do not try, the upgrades, and the random histories.
 name: nightly
 on:
   schedule:
@@ -31,6 +31,21 @@ jobs:
         with: {python-version: "3.14"}
       - uses: mamba-org/setup-micromamba@v2
       - run: make ${{ matrix.target }}
+  upgrade:
+    name: make test-upgrade FROM=${{ matrix.from }}
+    runs-on: ubuntu-24.04  # has jq
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        # Every commit counts as a release. These are the oldest supported releases, and a recent one.
+        from: ["3b1e2a30", "8393b4c1", "HEAD~20"]
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false, fetch-depth: 0}  # the earlier commit is installed from the history
+      - uses: actions/setup-python@v5
+        with: {python-version: "3.14"}
+      - run: make test-upgrade FROM=${{ matrix.from }}
   next-python:
     name: make test-readme on the next Python
     runs-on: ubuntu-24.04
