@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import contextvars
 import queue
+import threading
+import weakref
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from informers import Indexer, InformerInherited, ObjectKey, Projection
+from informers.cache.shared_informer import on_unsynced_read
 from pysedna.controller import Manager
 from pysedna.testing import FakeClient, reconcile_once
 from tests.informers.events import pod
+from tests.support.waiting import TIMEOUT
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
@@ -91,6 +96,33 @@ def test_a_scan_describes_one_moment(scan):
     for steps, _ in enumerate(scan(indexer.add_projection(app)), 1):
         indexer.replace([pod(f"new-{number}") for number in range(10 * steps)])
     assert steps == 2
+
+
+READS = pytest.mark.parametrize(
+    "read",
+    [len, lambda values: len(values.copy()), lambda values: sum(key in values for key in ("ns/a", "ns/b"))],
+    ids=["len", "copy", "lookup"],
+)
+
+
+@READS
+def test_a_reader_never_sees_half_of_a_relist(read):
+    indexer, counts = Indexer(), []
+    indexer.replace([pod("a"), pod("b")])
+    values = indexer.add_projection(lambda obj: set())
+    reader = threading.Thread(target=lambda: counts.append(read(values)))
+    # A relist frees the old values before it stores the new values. The reader gets its chance at that moment.
+    weakref.finalize(values["ns/a"], lambda: (reader.start(), reader.join(0.05)))
+    indexer.replace([pod("a"), pod("b")])
+    reader.join()
+    assert counts == [2]
+
+
+@READS
+def test_a_reconcile_can_wait_for_the_cache_before_it_reads_a_projection(read, source, informers):
+    apps, reconcile = informers(source).add_projection(app), contextvars.Context()
+    reconcile.run(on_unsynced_read.set, lambda informer: (informer.start(), informer.wait_for_sync(TIMEOUT)))
+    assert (read(apps), reconcile.run(read, apps)) == (0, 2)
 
 
 def test_a_projection_takes_keys_as_a_lister_does_and_is_read_only():
