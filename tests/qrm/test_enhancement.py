@@ -6,6 +6,7 @@ import logging
 import queue
 import sys
 import threading
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -83,3 +84,20 @@ def test_a_stuck_handler_is_awaited_only_once_and_later_catches_up_on_a_bounded_
     assert handlers.failures == {(Phase.REMOVE_POD, "stuck"): 2}
     let_go.set()
     assert [late.get(timeout=30) for _ in range(3)] == [0, 1, 2]
+
+
+def test_all_handlers_of_a_call_share_two_seconds(monkeypatch: pytest.MonkeyPatch) -> None:
+    handlers, let_go, waits = HandlerRegistry(), threading.Event(), list[float]()
+
+    class SimulatedEvent(threading.Event):
+        def wait(self, timeout: Any = None) -> bool:
+            waits.append(max(0, timeout))
+            return self.is_set()
+
+    for key in "abc":
+        handlers.register(Phase.REMOVE_POD, key, lambda *_: let_go.wait())
+    monkeypatch.setattr("qrm.enhancement.time", SimpleNamespace(monotonic=lambda: sum(waits)))
+    monkeypatch.setattr("qrm.enhancement.threading", SimpleNamespace(Event=SimulatedEvent, Thread=threading.Thread))
+    handlers.run(Phase.REMOVE_POD, None, None, {})
+    let_go.set()
+    assert sum(waits) == 2
