@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from informers import Client, UnauthorizedError
+from informers.transport.kubeconfig import KubeconfigTextSource
 
 STORED = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "namespace": "ns", "uid": "u"}}
 REFUSED = {"kind": "Status", "status": "Failure", "code": 401, "reason": "Unauthorized", "message": "who are you"}
@@ -58,6 +59,30 @@ def test_a_token_file_is_read_again(serve_tls, kubeconfig, tmp_path, at_once):
         client.raw("GET", "/x")
     assert [request.headers["authorization"].lower() for request in server.asked] == ["bearer t1", "bearer t2"]
     assert server.connections == 1
+
+
+def test_the_token_file_of_a_trusted_text_is_read_again_from_the_same_folder(
+    serve_tls, kubeconfig, tmp_path, monkeypatch, at_once
+):
+    server = serve_tls(lambda connection, request: connection.answer(STORED))
+    text = kubeconfig(server.url, {"tokenFile": "token"}).read_text()
+    (tmp_path / "token").write_text("t1")
+    (tmp_path / "other").mkdir()
+    monkeypatch.chdir(tmp_path)
+    with Client.from_kubeconfig_text(text, trusted=True) as client:
+        client.raw("GET", "/x")
+        (tmp_path / "token").write_text("t2")
+        monkeypatch.chdir(tmp_path / "other")
+        client.raw("GET", "/x")
+    assert [request.headers["authorization"].lower() for request in server.asked] == ["bearer t1", "bearer t2"]
+
+
+def test_a_text_without_trust_cannot_change_and_is_not_loaded_again(serve_tls, kubeconfig, monkeypatch, at_once):
+    server, loads = serve_tls(lambda connection, request: connection.answer(STORED)), []
+    with Client.from_kubeconfig_text(kubeconfig(server.url, {"token": "t"}).read_text()) as client:
+        monkeypatch.setattr(KubeconfigTextSource, "load", lambda _, previous, failure: loads.append(1) or previous)
+        client.raw("GET", "/x")
+    assert not loads
 
 
 def test_a_token_file_is_not_read_for_every_request(serve_tls, kubeconfig, tmp_path):
