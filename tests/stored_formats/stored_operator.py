@@ -32,7 +32,7 @@ def children(spec):
     if "restore" in spec:
         yield job("restore", spec["restore"])
     if "database" in spec:
-        disk = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+        disk = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": spec.get("size", "1Gi")}}}
         claims = [{"metadata": {"name": "data"}, "spec": disk}]
         yield workload(STATEFUL_SET, "db", {"image": "db:1"}, volumeClaimTemplates=claims, **spec["database"])
 
@@ -46,8 +46,8 @@ def finalize(app, context):
         context.apply_children([job("backup", app["spec"]["backup"])], prune=False)
 
 
-def setup(manager, *, update_jobs=True, **options):
-    owns = [DEPLOYMENT, ROLE, Owns(SECRET, update=False), Owns(STATEFUL_SET, replace=True)]
+def setup(manager, *, update_jobs=True, strict=True, **options):
+    owns = [Owns(DEPLOYMENT, strict=strict), ROLE, Owns(SECRET, update=False), Owns(STATEFUL_SET, replace=True)]
     owns.append(Owns(JOB, update=update_jobs))
     manager.reconciler(
         APP, reconcile, finalize=finalize, owns=owns, manages=lambda app: "off" not in app.labels, **options

@@ -13,7 +13,7 @@ from pysedna.testing import FakeClient, reconcile_once
 from tests.controller.children.apps import condition
 from tests.stored_formats.stored_operator import APP, DEPLOYMENT, JOB, ROLE, SECRET, STATEFUL_SET, setup
 
-POD, REVISION = ("v1", "Pod"), ("apps/v1", "ControllerRevision")
+POD, CLAIM, REVISION = ("v1", "Pod"), ("v1", "PersistentVolumeClaim"), ("apps/v1", "ControllerRevision")
 NAME = "test.app.example.com"
 COMPLETED, REPLACING = f"completed.pysedna.io/{NAME}", f"replacing.pysedna.io/{NAME}"
 COMPLETE = {"status": {"conditions": [{"type": "Complete", "status": "True"}]}}
@@ -78,6 +78,21 @@ def test_the_stored_digests_of_parts_show_that_the_author_has_changed_an_immutab
     sample.patch(APP, {"spec": {"restore": "restore:2"}})
     with pytest.raises(TemporaryError, match="an immutable field of Job children/restore would change"):
         sample.reconcile()
+
+
+def test_a_stored_child_whose_manifest_cannot_be_applied_needs_no_write():
+    sample = Sample("unappliable", "d532132c")
+    sample.reconcile(strict=False)
+    assert DEPLOYMENT[1] not in [write.kind for write in sample.client.writes]
+
+
+def test_a_stored_child_that_was_left_behind_loses_that_label_to_a_new_owner():
+    sample = Sample("left-behind", "d532132c")
+    metadata = {"name": "a", "namespace": "left-behind"}
+    app = {"apiVersion": APP[0], "kind": APP[1], "metadata": metadata, "spec": {"role": "left-behind"}}
+    sample.client = FakeClient(app, sample.only(ROLE))
+    sample.reconcile()
+    assert dict(sample.only(ROLE).labels) == {"pysedna.io/controller": NAME}
 
 
 def test_the_stored_finalizer_is_removed():
@@ -236,6 +251,32 @@ def test_an_unreadable_record_of_jobs_blocks_no_deletion():
     sample.delete(APP)
     sample.reconcile()
     assert sample.names(APP) == []
+
+
+# Claims
+
+
+def test_a_stored_claim_that_was_enlarged_cannot_shrink():
+    sample = Sample("requested-size", "d532132c")
+    sample.patch(CLAIM, {"status": {"capacity": {"storage": "3Gi"}}}, subresource="status")
+    sample.patch(APP, {"spec": {"size": "2Gi"}})
+    with pytest.raises(TemporaryError, match="data-db-0 cannot shrink from 3Gi to 2Gi"):
+        sample.reconcile()
+
+
+@pytest.mark.parametrize("policy", ["Parallel", None], ids=["the replacement goes on", "the edit is undone"])
+def test_a_stored_stateful_set_gets_back_the_policy_that_was_suspended_for_its_replacement(policy):
+    sample = Sample("when-deleted", "d532132c")
+    sample.patch(APP, {"spec": {"database": {"podManagementPolicy": policy}}})
+    for _ in range(3):  # each time as the StatefulSet controller, and then as the garbage collector
+        status = {"observedGeneration": sample.only(STATEFUL_SET).generation}
+        sample.patch(STATEFUL_SET, {"status": status}, subresource="status")
+        sample.patch(STATEFUL_SET, {"metadata": {"finalizers": None}})
+        sample.reconcile()
+    spec = sample.only(STATEFUL_SET)["spec"]
+    assert spec["podManagementPolicy"] == (policy or "OrderedReady")
+    assert spec["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete"
+    assert "pysedna.io/when-deleted" not in sample.only(STATEFUL_SET).annotations
 
 
 # The saved StatefulSet

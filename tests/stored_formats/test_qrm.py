@@ -15,6 +15,7 @@ import pytest
 
 from qrm.bpf import HashMap, MapConfig
 from qrm.bpf.links import links_folder
+from qrm.oom.running import native_values, stored_natives
 from qrm.plugin.memory import NodeMemory
 from qrm.plugin.state_file import StateFile
 from qrm.plugin.topology import NumaNode
@@ -70,3 +71,10 @@ def test_the_pinned_map_is_found_and_gives_each_cgroup_its_priority(monkeypatch:
     with HashMap.open_or_create(config.path, name=config.name) as priorities:
         assert (priorities.lookup(4242), priorities.lookup(2**63 + 5)) == (-100, 300)
     assert links_folder(config.path) == MAP["links"]
+
+
+def test_the_attribute_of_a_cgroup_gives_each_process_its_original_value(monkeypatch: pytest.MonkeyPatch) -> None:
+    attributes = json.loads((SAMPLES.parents[1] / "d532132c/qrm/cgroup-attributes.json").read_text())
+    # Not every file system has extended attributes.
+    monkeypatch.setattr(os, "getxattr", lambda cgroup, name: attributes[name].encode(), raising=False)
+    assert native_values(stored_natives("cgroup"), {1: -997, 2: 400}) == {1: 936, 2: 1000}

@@ -146,6 +146,21 @@ def test_a_held_deployment_gets_its_replicas_back(start: Start) -> None:
     assert fleet.cluster.all(world.DEPLOYMENT)[0]["spec"]["replicas"] == 3
 
 
+def test_a_deployment_lists_its_lost_pod_until_that_pod_is_gone(start: Start) -> None:
+    fleet = start("lost-pods")
+    fleet.cluster.offline.add("edge-0")
+
+    def lost() -> list[str | None]:
+        return [each.annotations.get("sedna.io/lost-pods") for each in fleet.cluster.api.stored(*world.DEPLOYMENT)]
+
+    before = children(fleet.cluster), lost()
+    run(fleet, 60)  # a new manager waits for the pod's grace period again
+    assert (children(fleet.cluster), lost()) == before
+    fleet.cluster.offline.clear()
+    run(fleet, 60)
+    assert lost() == [None, None]
+
+
 def test_a_learning_job_finishes_its_round_and_its_objects_keep_their_identity_on_the_node(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
