@@ -11,13 +11,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from types import FrameType
 from typing import Any
+from unittest import mock
 from weakref import WeakSet
 
 from pysedna.controller.diff.side_effects import CONNECTIONS, LOOKUP, PROGRAMS, describe_address
 
-_NEW_THREAD = ("_thread.start_new_thread", "_thread.start_joinable_thread")
 # A lookup counts as a connection, because some compiled clients, such as psycopg, look up their host in Python.
-_EVENTS = frozenset({LOOKUP, *CONNECTIONS, *PROGRAMS, *_NEW_THREAD})
+_EVENTS = frozenset({LOOKUP, *CONNECTIONS, *PROGRAMS})
 _REMEDIES = (
     "assert_converges invents deletions, so it lets no call reach a real system. Replace that system with a fake. "
     "Or, if the system exists only for this test, pass reset= with a function that resets it."
@@ -38,10 +38,7 @@ class _Guard:
     def check(self, event: str, arguments: tuple[Any, ...]) -> None:
         if self.rejected is None or threading.current_thread() not in self.threads:
             return
-        if event in _NEW_THREAD:
-            if isinstance(thread := getattr(arguments[0], "__self__", None), threading.Thread):
-                self.threads.add(thread)
-        elif action := _action(event, arguments):
+        if action := _action(event, arguments):
             self.rejected.append(error := PermissionError(f"the test tried to {action}. {_REMEDIES}"))
             error.add_note("".join(["The call:\n", *traceback.format_list(_callers())]).rstrip())
             raise error
@@ -65,9 +62,16 @@ def isolated() -> Iterator[None]:
     """Reject connections and subprocesses within the block. Then raise AssertionError, even if the error was caught."""
     guard, rejected = _guard(), list[PermissionError]()
     guard.threads.add(threading.current_thread())
-    guard.rejected = rejected
+    guard.rejected, start = rejected, threading.Thread.start
+
+    def start_guarded(thread: threading.Thread) -> None:
+        if threading.current_thread() in guard.threads:
+            guard.threads.add(thread)
+        start(thread)
+
     try:
-        yield
+        with mock.patch.object(threading.Thread, "start", start_guarded):
+            yield
     except Exception:  # any other failure is probably a consequence
         if not rejected:
             raise
