@@ -175,7 +175,7 @@ def _missing_node(worker: WorkerPod, job: Job) -> Finding:
 def worker_finding(job: Job, worker: WorkerPod, title: str, advice: str) -> Finding:
     """Return a finding that concerns only this worker."""
     message = worker.message
-    if worker.restarts and worker.reason != CRASH_LOOP:
+    if worker.restarts:
         message += f" ({worker.restarts} restart{'s' if worker.restarts > 1 else ''})"
     command: Sequence[str] = ("kubectl", "describe", "pod", worker.pod, "-n", job.namespace)
     if worker.reason == CRASH_LOOP and worker.container:

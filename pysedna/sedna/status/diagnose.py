@@ -17,6 +17,7 @@ from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.rollouts.records import REVISION
 from pysedna.sedna.status.causes import causes, job_finding, lost_node
+from pysedna.sedna.status.observe import is_note
 from pysedna.sedna.status.overdue import overdue
 from pysedna.sedna.status.rollouts import rollout_findings, without_symptoms
 from pysedna.sedna.status.snapshot import AT_REST, ControllerLoad, Finding, Link, Server, Snapshot
@@ -58,13 +59,12 @@ def diagnose(snapshot: Snapshot, now: float) -> list[Finding]:
 
 
 def notes(snapshot: Snapshot) -> list[Finding]:
-    """Return what is worth knowing, but is no problem: the fields of jobs that have no effect."""
+    """Return what a user should know, but what need not be a problem. Equal notes are merged."""
     found: dict[str, Finding] = {}
     for job in snapshot.jobs:
-        for each in job.conditions:
-            if each.type == FIELDS_IGNORED:
-                note = job_finding(job, "Some fields have no effect", each.message, "Remove them.", since=each.since)
-                _add(found, replace(note, id=each.message))
+        for each in filter(is_note, job.conditions):
+            title = "Some fields have no effect" if each.type == FIELDS_IGNORED else f"{job.name} waits for one worker"
+            _add(found, replace(job_finding(job, title, each.message, "", since=""), id=each.message))
     return list(found.values())
 
 

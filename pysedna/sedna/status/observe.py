@@ -26,6 +26,7 @@ from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
+    clock_lag,
     eviction_message,
     has_crashed,
     node_name,
@@ -34,7 +35,7 @@ from pysedna.sedna.jobs.children.pod_state import (
     pod_state,
     restarts,
 )
-from pysedna.sedna.jobs.children.problems import EVICTED
+from pysedna.sedna.jobs.children.problems import AWAITING_COORDINATOR, EVICTED, SCALED_TO_ZERO
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.lifecycle import WAITS
 from pysedna.sedna.jobs.learning.workers import INFERENCE
@@ -150,7 +151,7 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
         since=shown.since if shown else since,
         reason=shown.reason if shown and (shown.type, shown.status) != (READY, "True") else "",
         message=shown.message if shown and shown.reason != RUNS.reason else "",
-        conditions=(*(summary[type_] for type_ in (CRASHING, FIELDS_IGNORED) if type_ in summary), *conditions),
+        conditions=(*(each for each in summary.values() if each.type == CRASHING or is_note(each)), *conditions),
         workers=workers,
         disconnected=disconnected_nodes(obj),
         datasets=_dataset_names(obj.get("spec") or {}),
@@ -161,6 +162,11 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
         paused=is_paused(obj),
         downloads=tuple(_worker(pod, "download", {}, now) for pod in downloads),
     )
+
+
+def is_note(condition: Condition) -> bool:
+    """Return whether a condition says something that a user should know, but that need not be a problem."""
+    return condition.type == FIELDS_IGNORED or condition.reason == AWAITING_COORDINATOR
 
 
 def _dataset_names(spec: Mapping[str, Any]) -> tuple[str, ...]:
@@ -294,9 +300,10 @@ def _state(status: Mapping[str, Any], conditions: Sequence[Condition], created: 
     if suspended.status == "True":
         return "suspended", suspended.since or created
     since = max(running.since, suspended.since) or created  # a job that was resumed starts anew
-    if running.reason == SUSPENDED:  # the job has a parallelism of 0
+    if running.reason == SUSPENDED:  # the job has a parallelism of 0, or the service has no replicas
         return "suspended", since
-    return "running" if running.status == "True" or STILL_SERVES in running.message else "starting", since
+    serves = running.status == "True" or running.reason == SCALED_TO_ZERO or STILL_SERVES in running.message
+    return "running" if serves else "starting", since
 
 
 def _round(obj: Object, conditions: Sequence[Mapping[str, Any]]) -> Round:
@@ -393,7 +400,7 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float, *, is_crashi
     """Return the state of a pod. While its job `is_crashing`, a run between two crashes does not count as healthy."""
     phase, blocker, bad = pod_state(pod), pod_problem(pod), _bad_container(pod)
     state, reason, message = _STATES[phase], "", ""
-    if (has_crashed(pod) or (is_crashing and blocker is None)) and (crash := repeated_crash(pod)):
+    if (has_crashed(pod) or (is_crashing and blocker is None)) and (crash := repeated_crash(pod, now)):
         state, reason, message, bad = "trouble", CRASH_LOOP, crash.message, {"name": crash.container}
     elif blocker is not None:
         state, reason, message = "trouble", blocker.reason, blocker.message
@@ -450,17 +457,12 @@ def _bad_container(pod: Object) -> Mapping[str, Any]:
 
 
 def _since(pod: Object, now: float) -> float:
-    """Return when a pod was deleted, last became ready or unready, or else was created, on the API server's clock.
-
-    The offset of the node's clock is estimated from `creationTimestamp` and `status.startTime`, as if both stood for
-    the same moment. For a pod that had to wait 10 seconds for a node, the result is therefore 10 seconds too early.
-    """
+    """Return when a pod was deleted, last became ready or unready, or else was created, on the API server's clock."""
     if pod.deletion_timestamp is not None:  # this timestamp is the end of the grace period
         return unix_time(pod.deletion_timestamp, now) - int(pod.metadata.get("deletionGracePeriodSeconds") or 0)
     created = unix_time(pod.creation_timestamp, now)
-    accepted = unix_time((pod.get("status") or {}).get("startTime"), created)
-    changed = unix_time((_find(pod, "Ready") or {}).get("lastTransitionTime"), accepted)
-    return created + max(0.0, changed - accepted)
+    changed = unix_time((_find(pod, "Ready") or {}).get("lastTransitionTime"), None)
+    return created if changed is None else max(created, changed + clock_lag(pod))
 
 
 def _find(obj: Object, type_: str) -> Mapping[str, Any] | None:

@@ -91,7 +91,7 @@ class StatusPage:
 
 
 _STOPPING = Response(503, b"The manager is stopping.\n", headers=_HEADERS)
-_FOREIGN = Response(403, b"Open this page by its IP address or as localhost.\n")
+_FOREIGN = Response(403, b"Open this page by its IP address or as localhost. A proxy has to send Host: localhost.\n")
 
 
 def is_local(host: str) -> bool:

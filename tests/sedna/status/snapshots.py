@@ -109,7 +109,7 @@ def _trouble(jobs: list[Job], nodes: list[Node], ago: Callable[[float], str]) ->
             jobs[number], state="starting", since=ago(720), reason=missing.reason, conditions=(missing,), workers=()
         )
     first, *others = jobs[1].workers
-    crash = f"pod {first.pod}: container train has exited 6 times, last with code 137 (OOMKilled)"
+    crash = f"pod {first.pod}: container train keeps exiting with code 137 (OOMKilled)"
     bad = replace(
         first, state="trouble", since=ago(240), restarts=5, reason="CrashLoopBackOff", message=crash, container="train"
     )

@@ -9,7 +9,7 @@ import pytest
 
 from informers import Object
 from informers.objects import rfc3339, unix_time
-from pysedna.sedna.jobs import feature_extraction, federated_learning, reid
+from pysedna.sedna.jobs import feature_extraction, federated_learning, joint_inference, reid
 from pysedna.sedna.jobs.reconcile import conditions, controller
 from pysedna.sedna.status.diagnose import diagnose, notes
 from pysedna.sedna.status.observe import job_of
@@ -17,7 +17,7 @@ from pysedna.sedna.status.snapshot import Job, Server, Snapshot
 from pysedna.sedna.status.text import describe
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
-from tests.sedna.status.status_scenes import running, waiting
+from tests.sedna.status.status_scenes import waiting
 
 SERVICE, REID = (world.SEDNA, "FeatureExtractionService"), (world.SEDNA, "ReidJob")
 
@@ -27,7 +27,7 @@ class Scene:
 
     def __init__(self) -> None:
         self.cluster = world.Cluster()
-        setups = [feature_extraction.setup, federated_learning.setup, reid.setup]
+        setups = [feature_extraction.setup, federated_learning.setup, joint_inference.setup, reid.setup]
         self.manager = world.HandManager(self.cluster, setups, recorder=FakeRecorder())
 
     def now(self) -> float:
@@ -38,16 +38,28 @@ class Scene:
         self.cluster.create({"apiVersion": kind[0], "kind": kind[1], "metadata": metadata, "spec": spec})
 
     def wait(self, seconds: float) -> None:
-        world.pass_time(self.cluster, self.manager, seconds)
+        end = self.now() + seconds
+        while self.now() < end:
+            world.pass_time(self.cluster, self.manager, min(30, end - self.now()))
+            self.cluster.time = self.now()
 
-    def report(self, container: dict[str, Any]) -> None:
-        [pod] = self.cluster.all(world.POD)
+    def report(self, container: dict[str, Any], index: int = 0) -> None:
+        pod = self.cluster.all(world.POD)[index]
         status = {"phase": "Running", "containerStatuses": [container]}
         self.cluster.patch(world.POD, pod["metadata"]["name"], {"status": status}, subresource="status")
 
+    def running(self, *, restarts: int, age: float = 0, after_run_of: float = 5) -> dict[str, Any]:
+        """Return the status of a container that was started `age` seconds ago, after a crash."""
+        start = self.now() - age
+        last = {"exitCode": 1, "startedAt": rfc3339(start - after_run_of), "finishedAt": rfc3339(start)}
+        state = {"running": {"startedAt": rfc3339(start)}}
+        return {"name": "a", "restartCount": restarts, "state": state, "lastState": {"terminated": last}}
+
     def snapshot(self) -> Snapshot:
         pods = [*map(Object.from_dict, self.cluster.all(world.POD))]
-        objects = (Object.from_dict(each) for kind in (SERVICE, REID, world.FL) for each in self.cluster.all(kind))
+        objects = (
+            Object.from_dict(each) for kind in (SERVICE, REID, world.FL, world.JI) for each in self.cluster.all(kind)
+        )
         jobs = tuple(job_of(each, pods, {}, self.now()) for each in objects)
         return Snapshot("", Server(True, rfc3339(0)), jobs=jobs)
 
@@ -108,6 +120,15 @@ def test_a_service_without_replicas_rests(scene: Scene) -> None:
     assert (scene.job().state, scene.row(), scene.titles()) == ("suspended", ("Suspended", 60), [])
 
 
+def test_a_service_of_which_one_worker_is_scaled_to_0_still_runs(scene: Scene) -> None:
+    for each in (make.model("little"), make.model("big"), make.inference_manifest("a")):
+        scene.cluster.create(each | {"metadata": {"name": each["metadata"]["name"], "namespace": "ns"}})
+    scene.wait(60)
+    scene.cluster.patch(world.DEPLOYMENT, "a-deployment-cloud", {"spec": {"replicas": 0}})
+    scene.wait(3600)
+    assert (scene.job().state, scene.row(), scene.titles()) == ("running", ("WorkersScaledToZero", 60), [])
+
+
 def test_an_image_that_the_kubelet_tries_again_keeps_its_age(scene: Scene) -> None:
     scene.create(REID)
     scene.wait(600)
@@ -124,7 +145,7 @@ def test_a_crash_loop_lasts_through_its_runs_and_a_restart_and_ends_after_ten_qu
     for number in range(1, 5):
         scene.report(waiting("CrashLoopBackOff", exit_code=1, restarts=number))
         scene.wait(60)
-        scene.report(running(exit_code=1, restarts=number + 1))
+        scene.report(scene.running(restarts=number + 1))
         scene.manager.restart()
         scene.wait(240)
         assert scene.row() == ("CrashLoopBackOff", 5 * number)
@@ -133,12 +154,27 @@ def test_a_crash_loop_lasts_through_its_runs_and_a_restart_and_ends_after_ten_qu
     assert (scene.row()[0], scene.titles()) == ("running", [])
 
 
-def test_a_worker_that_has_crashed_long_ago_is_healthy(scene: Scene) -> None:
-    scene.create(REID, backoffLimit=100)
+@pytest.mark.parametrize(
+    ("container", "is_blamed"),
+    [
+        pytest.param({"restarts": 7, "age": 80}, True, id="between two crashes"),
+        pytest.param({"restarts": 7, "age": 86400}, False, id="it has crashed long ago"),
+        pytest.param({"restarts": 2, "after_run_of": 86400}, False, id="its node has rebooted twice"),
+        pytest.param({"restarts": 1}, False, id="it has crashed once"),
+    ],
+)
+@pytest.mark.parametrize("does_another_crash", [False, True])
+def test_only_a_worker_with_recent_short_runs_keeps_crashing(
+    scene: Scene, container: dict[str, Any], is_blamed: bool, does_another_crash: bool
+) -> None:
+    scene.create(REID, backoffLimit=100, completions=2, parallelism=2)
     scene.wait(60)
-    scene.report(running(exit_code=1, restarts=7))
-    scene.wait(60)
-    assert (scene.row()[0], scene.titles()) == ("running", [])
+    scene.report(scene.running(**container))
+    if does_another_crash:
+        scene.report(waiting("CrashLoopBackOff", exit_code=1, restarts=3), 1)
+    scene.wait(5)
+    assert [worker.state == "trouble" for worker in scene.job().workers] == [is_blamed, does_another_crash]
+    assert len(scene.titles()) == is_blamed + does_another_crash
 
 
 def test_a_job_whose_pods_keep_failing_is_a_problem_until_it_succeeds(scene: Scene) -> None:
@@ -166,6 +202,10 @@ def test_a_field_without_effect_is_named_for_as_long_as_it_is_set(scene: Scene) 
     scene.manager.restart()
     scene.wait(60)
     assert (scene.titles(), "no effect: spec.completionMode" in scene.text()) == ([], True)
+    for paused in ("true", None):
+        scene.cluster.patch(REID, "a", {"metadata": {"annotations": {"pysedna.io/paused": paused}}})
+        scene.wait(60)
+        assert "spec.completionMode" in scene.text()
     scene.cluster.patch(REID, "a", {"spec": {"completionMode": None}})
     scene.wait(60)
     assert notes(scene.snapshot()) == []
@@ -181,7 +221,8 @@ def test_an_aggregator_that_outlives_its_trainers_is_named_with_the_way_out_and_
         scene.cluster.set_phase(trainer, "Succeeded")
     scene.wait(60)
     assert scene.row() == ("running", 3)
-    assert scene.job().message.endswith("start the job again: kubectl delete pod a-aggregation-0 -n ns")
+    assert "start the job again: kubectl delete pod a-aggregation-0 -n ns" in scene.text()
+    assert scene.titles() == []
 
     scene.cluster.delete(world.POD, "a-aggregation-0")
     scene.wait(60)

@@ -22,8 +22,8 @@ def test_the_text_shows_problems_and_advice() -> None:
     assert text(snapshots.plant(10)).split("\n\n")[:3] == [
         "3 of 10 jobs need attention.",
         "Aggregator of bearing-noise-1 keeps crashing (4 min)\n"
-        "  pod bearing-noise-1-aggregator: container train has exited 6 times, last with\n"
-        "  code 137 (OOMKilled)\n"
+        "  pod bearing-noise-1-aggregator: container train keeps exiting with code 137\n"
+        "  (OOMKilled) (5 restarts)\n"
         "  Affects FederatedLearningJob body/bearing-noise-1 (CrashLoopBackOff for 4 min)\n"
         "  The container ran out of memory. Raise its memory limit, or make the batches\n"
         "  smaller.\n"

@@ -24,7 +24,7 @@ from pysedna.sedna.jobs.children.pod_state import (
     pod_problem,
     pod_state,
 )
-from pysedna.sedna.jobs.children.problems import Problem, combine
+from pysedna.sedna.jobs.children.problems import SCALED_TO_ZERO, Problem, combine
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile import verdicts
 from pysedna.sedna.jobs.reconcile.conditions import (
@@ -146,7 +146,9 @@ def _wait_reason(states: Sequence[_State]) -> Problem | None:
     if not missing:
         return None
     message = f"workers not available: {', '.join(state.worker for state in missing)}"
-    reason = SUSPENDED if all(state.is_scaled_to_zero for state in missing) else "WorkersUnavailable"
+    reason = "WorkersUnavailable"
+    if all(state.is_scaled_to_zero for state in missing):
+        reason = SUSPENDED if len(missing) == len(states) else SCALED_TO_ZERO
     return Problem(reason, "; ".join([message, *(wait for state in missing for wait in state.waits)]))
 
 

@@ -69,7 +69,7 @@ function showPicked() {
   map.querySelectorAll(".hi").forEach((item) => items.includes(item) || item.classList.remove("hi"));
   items.forEach((item) => item.classList.add("hi"));
   map.classList.toggle("picked", items.length > 0);
-  if (!$("legend").firstChild) $("legend").append(...LEGEND.flatMap(([name, words]) => [sign(name), words]));
+  if (!$("legend").firstChild) $("legend").append(...LEGEND.map(([name, words]) => element("span", "", sign(name), words)));
   $("legend").hidden = !!worker;
   text($("pointed"), worker ? `${jobById.get(id).namespace}/${jobById.get(id).name}, ${worker.role} on ${worker.node}: ${worker.reason || worker.state} for ${duration(now() - Date.parse(worker.since))}` : "");
   tie(items);
