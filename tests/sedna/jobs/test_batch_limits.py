@@ -8,7 +8,10 @@ from typing import Any
 import pytest
 
 from informers.errors import InternalError
-from tests.sedna.jobs import world
+from pysedna.sedna.jobs import video_analytics
+from pysedna.sedna.jobs.reconcile import controller
+from pysedna.testing import FakeRecorder
+from tests.sedna.jobs import make, world
 from tests.sedna.jobs.batch_scene import REID, BatchScene
 
 LONG_AGO = "2020-01-01T00:00:00Z"
@@ -162,7 +165,18 @@ def test_a_job_that_is_created_suspended_starts_when_it_is_resumed(scene: BatchS
     suspend(scene, False)
     assert (scene.pods(), scene.condition("Suspended")["status"]) == ({"reid-reid-0": "Running"}, "False")
     reasons = [event.reason for event in scene.recorder.events]
-    assert [reason for reason in reasons if reason != "SuccessfulCreate"] == ["Suspended", "Resumed"]
+    assert reasons == ["SuccessfulCreate", "Suspended", "SuccessfulCreate", "Resumed"]  # the Service, and later the pod
+
+
+@pytest.mark.parametrize("has_run", [False, True])
+def test_a_suspended_job_has_its_service_and_gets_it_back(scene: BatchScene, has_run: bool) -> None:
+    scene.job(suspend=not has_run)
+    suspend(scene, True)
+    (before,) = scene.cluster.all(world.SERVICE)
+    scene.cluster.delete(world.SERVICE, before["metadata"]["name"])
+    scene.settle()
+    (after,) = scene.cluster.all(world.SERVICE)
+    assert (after["spec"]["selector"], scene.pods()) == (before["spec"]["selector"], {})
 
 
 def test_suspending_stops_the_running_workers_without_a_failure_and_keeps_the_successes(scene: BatchScene) -> None:
@@ -187,7 +201,56 @@ def test_the_deadline_does_not_pass_during_a_suspension_and_then_begins_again(sc
     assert scene.status["reason"] == "DeadlineExceeded"
 
 
-def test_a_job_with_a_mistake_in_its_spec_can_be_suspended(scene: BatchScene) -> None:
+def test_a_job_that_was_suspended_while_the_manager_was_down_does_not_miss_its_deadline(scene: BatchScene) -> None:
+    scene.job(activeDeadlineSeconds=100)
+    scene.cluster.patch(REID, "reid", {"spec": {"suspend": True}})
+    scene.manager.clock.advance(1000)
+    scene.manager.restart()
+    scene.settle()
+    assert (scene.status["phase"], scene.status["reason"]) == ("Pending", "Suspended")
+
+
+def test_a_job_with_a_mistake_in_its_spec_can_be_suspended_and_keeps_its_service(scene: BatchScene) -> None:
     scene.job()
+    services = scene.cluster.all(world.SERVICE)
     suspend(scene, True, template={"spec": {"restartPolicy": "Always"}})
-    assert (scene.pods(), scene.status["reason"]) == ({}, "InvalidSpec")
+    assert (scene.pods(), scene.status["reason"], scene.cluster.all(world.SERVICE)) == ({}, "InvalidSpec", services)
+
+
+def test_a_job_that_is_created_suspended_with_a_mistake_gets_no_service(scene: BatchScene) -> None:
+    scene.job(suspend=True, template=make.template(restartPolicy="Always"))
+    assert (scene.status["reason"], scene.cluster.all(world.SERVICE)) == ("InvalidSpec", [])
+
+
+def test_a_suspended_job_gets_its_service_only_when_its_model_exists() -> None:
+    cluster, kind = world.Cluster(), "VideoAnalyticsJob"
+    manager = world.HandManager(cluster, [video_analytics.setup], recorder=FakeRecorder())
+    metadata, spec = {"name": "a", "namespace": "ns"}, {**make.spec_of(kind), "suspend": True}
+    cluster.create({"apiVersion": world.SEDNA, "kind": kind, "metadata": metadata, "spec": spec})
+    world.pass_time(cluster, manager, 30)
+    assert cluster.all(world.SERVICE) == []
+    cluster.create(make.model(spec["model"]["name"]))
+    world.pass_time(cluster, manager, 30)
+    assert (len(cluster.all(world.SERVICE)), cluster.all(world.POD)) == (1, [])
+
+
+def test_an_edit_of_a_suspended_job_is_not_sent_to_admission(scene: BatchScene) -> None:
+    scene.job(completions=2, parallelism=2)
+    scene.end("reid-reid-0", "Succeeded")
+    requests = []
+    scene.manager.fault = lambda verb, kind, key: requests.append((verb, kind))
+    suspend(scene, True, template={"spec": {"containers": [{"name": "main", "image": "edited:2"}]}})
+    assert (scene.pods(), scene.status["reason"]) == ({"reid-reid-0": "Succeeded"}, "Suspended")
+    assert ("post", world.POD) not in requests  # a dry run
+
+
+def test_a_suspended_job_does_not_count_as_crashing(scene: BatchScene, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("time.time", controller.time.time)  # the timestamps of conditions follow the scene's clock too
+    scene.job(backoffLimit=10)
+    for _ in range(4):
+        scene.settle(60)
+        scene.cluster.set_phase(next(name for name, phase in scene.pods().items() if phase == "Running"), "Failed")
+    scene.settle(1)
+    assert scene.condition("Crashing")["status"] == "True"
+    suspend(scene, True)
+    assert (scene.status["reason"], scene.condition("Crashing")) == ("Suspended", {})
