@@ -9,7 +9,7 @@ from pysedna.controller import Owns, TemporaryError
 from pysedna.controller.children.kinds import rules_for
 from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
 from pysedna.controller.children.kinds.stateful_set.pods import misfit
-from pysedna.controller.children.model.tracking import ChildId
+from pysedna.controller.children.model.tracking import REPLACING, ChildId
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import MAP, STATEFUL_SET, App, Json, child, definition, job, naming, workload
 
@@ -60,6 +60,22 @@ def test_the_error_about_a_stateful_set_says_what_a_replacement_keeps() -> None:
     app.apply([database()])
     with pytest.raises(TemporaryError, match=r"replace=True.*keeps its claims"):
         app.apply([database(serviceName="db")])
+
+
+@pytest.mark.parametrize("is_desired", [True, False], ids=["completed", "no longer desired"])
+def test_the_owner_records_a_replacement_until_its_leftovers_are_gone(is_desired: bool) -> None:
+    def records() -> list[str]:
+        return [value for name, value in app.get().annotations.items() if name.startswith(REPLACING)]
+
+    app, owns = App(FakeClient(definition())), Owns(STATEFUL_SET, replace=True)
+    app.reconcile(naming([database()]), owns)
+    app.edit(STATEFUL_SET, {"status": {"observedGeneration": 1}}, subresource="status")
+    app.reconcile(naming([new := database(podManagementPolicy="Parallel")]), owns)
+    assert records() == ["default/a"]
+    app.edit(STATEFUL_SET, {"metadata": {"finalizers": None}})  # as the garbage collector does
+    for _ in range(2):
+        app.reconcile(naming([new] * is_desired), owns)
+    assert (records(), app.client.stored("apps/v1", "ControllerRevision")) == ([], ())
 
 
 def test_a_pod_does_not_fit_if_its_volume_of_the_same_name_is_no_claim() -> None:

@@ -56,6 +56,20 @@ def test_a_stateful_set_is_pruned_only_if_no_claim_goes_with_it(app, manifest, p
         assert bool(condition(app.get(), "ChildrenLeft")) == stays
 
 
+def test_pruning_does_not_read_the_spec_of_a_stateful_set_that_is_desired(app):
+    def reads(prune):
+        def reconcile(_, context):
+            context.apply_children([database()], prune=prune)
+
+        app.client.clear_actions()
+        app.reconcile(reconcile, owns)
+        return [(action.verb, action.kind) for action in app.client.actions].count(("get", "StatefulSet"))
+
+    owns = Owns(STATEFUL_SET, metadata_only=True)
+    app.reconcile(naming([database()]), owns)
+    assert reads(prune=True) == reads(prune=False)
+
+
 def test_a_stateful_set_that_stays_after_an_opt_out_keeps_what_its_pods_use_and_is_named(app, caplog):
     manifest = database("Delete", container={"envFrom": [{"secretRef": {"name": "used"}}]})
     reconcile = naming([manifest, child(SECRET, "used"), child(SECRET, "unused")])

@@ -42,6 +42,13 @@ def test_a_generated_secret_stays_only_for_claims_that_stay(app, manifest, secre
     assert bool(app.get(SECRET).owner_references) != stays
 
 
+def test_a_secret_that_has_to_stay_is_never_stored_with_an_owner_reference(app):
+    """If the operator crashed before a second write, the garbage collector could delete the password."""
+    app.reconcile(naming([PASSWORD, DATABASE]), GENERATED, STATEFUL_SET)
+    assert [write.kind for write in app.client.writes].count("Secret") == 1
+    assert not app.get(SECRET).owner_references
+
+
 def test_the_next_owner_with_the_same_name_gets_the_old_password(app):
     app.reconcile(naming([PASSWORD, DATABASE]), GENERATED, STATEFUL_SET)
     first = app.get(SECRET)

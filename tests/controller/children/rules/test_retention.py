@@ -12,6 +12,7 @@ from pysedna.controller.children.model.desired import desired
 from pysedna.controller.children.model.result import Outcome
 from pysedna.controller.children.model.tracking import CONTROLLER, ChildId, Owner
 from pysedna.controller.children.rules import ending, retention
+from pysedna.controller.children.rules.pruning import plan_pruning
 from pysedna.controller.children.rules.retention import KEEP, Retention, Stored
 from tests.controller.builders import make_object
 
@@ -176,6 +177,17 @@ def test_a_missing_child_keeps_a_copy_only_in_its_own_namespace(
     others = [child(SECRET, key).id for key in existing]
     deleted = retention.deletable_now([old], [Outcome(new.id, new.owns)], only_obstacles=False, existing=others)
     assert deleted == [old] * is_deleted
+
+
+def test_a_child_that_cannot_be_created_in_its_new_namespace_is_no_copy_of_the_old_child() -> None:
+    old, new = child(MAP, "old/settings"), child(MAP, "new/settings")
+
+    def deleted(outcome: Outcome) -> list[Stored]:
+        desired = {new.id: outcome}
+        return [*plan_pruning(OWNER, {old.id: old}, desired, {}, ending.NOT_ENDING, only_obstacles=False).delete]
+
+    assert deleted(Outcome(new.id, new.owns, error=ApiError("forbidden", status=403))) == []
+    assert deleted(Outcome(new.id, new.owns)) == [old]
 
 
 @pytest.mark.parametrize(("error", "is_deleted"), [(ApiError("taken", status=409), True), (None, False)])
