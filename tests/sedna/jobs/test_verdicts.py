@@ -83,6 +83,25 @@ def test_the_summary_comes_first_and_changes_only_with_the_verdict() -> None:
     assert (ready["status"], others) == ("True", log)
 
 
+@pytest.mark.parametrize(
+    ("reason", "since"),
+    [
+        ("InvalidSpec", "t2"),
+        ("ModelNotFound", "t2"),
+        ("CrashLoopBackOff", "t1"),
+        ("ProgressDeadlineExceeded", "t1"),
+        ("RollbackFailed", "t1"),
+        ("RolledBack", "t1"),
+    ],
+)
+def test_a_new_message_resets_the_age_of_a_mistake_but_not_of_a_problem_that_develops(reason: str, since: str) -> None:
+    stored: list[Any] = []
+    for now in ("t1", "t2"):
+        verdict = verdicts.blocked_by(Problem(reason, f"the message at {now}"))
+        stored = conditions_to_store(stored, StatusChange(verdict=verdict), now)
+    assert (stored[0]["type"], stored[0]["lastTransitionTime"]) == ("Ready", since)
+
+
 def test_a_report_neither_changes_nor_forges_the_summary() -> None:
     log = put([], "Train", "Waiting", "t0")
     stored = conditions_to_store([], StatusChange(conditions=log, verdict=STALLED), "t1")
