@@ -88,6 +88,7 @@ class Store(ThreadingHTTPServer):
     - `status` is the answer to every request, with a web page as its body
     - each download of an object takes the first function from `faults`, which returns the bytes to send instead
     - without `marks_composite_checksums`, only the ETag shows that a checksum describes parts, as in Garage
+    - without `has_etags`, neither lists nor downloads state the version of an object
     - `sent` counts the bytes of objects, and `pages` counts the requests for lists
     """
 
@@ -98,7 +99,7 @@ class Store(ThreadingHTTPServer):
         self.address, self.client, self.bucket = urlsplit(endpoint).netloc, client, uuid.uuid4().hex
         self.url, self.sent, self.pages = f"s3://{self.bucket}", 0, list[str]()
         self.status: int | None = None
-        self.marks_composite_checksums = True
+        self.marks_composite_checksums = self.has_etags = True
         self.faults: list[Callable[[bytes], bytes]] = []
         client.create_bucket(Bucket=self.bucket)
 
@@ -132,6 +133,9 @@ class _Proxy(BaseHTTPRequestHandler):
                 store.sent += len(body)
         if not store.marks_composite_checksums:
             headers = [(name, value.replace("=-1", "=")) for name, value in headers if value != "COMPOSITE"]
+        if not store.has_etags:
+            headers = [(name, value) for name, value in headers if name.lower() != "etag"]
+            body = body.replace(b"ETag>", b"Else>")  # a name of the same length, so that Content-Length stays right
         self.send_response_only(status)
         for name, value in [*headers, ("Connection", "close")]:
             if name.lower() != "transfer-encoding":
@@ -207,7 +211,9 @@ def test_an_object_that_was_uploaded_in_parts_is_not_taken_for_damaged(
     assert "trying again" not in capfd.readouterr().out
 
 
-def test_only_objects_that_have_changed_are_transferred_again(store: Store, site: Site) -> None:
+@pytest.mark.parametrize("has_etags", [True, False])
+def test_only_objects_that_have_changed_are_transferred_again(store: Store, site: Site, has_etags: bool) -> None:
+    store.has_etags = has_etags
     store.put({"m/a": LARGE, "m/b": b"one"})
     site.start("download", f"{store.url}/m")
     store.put({"m/b": b"two"})
