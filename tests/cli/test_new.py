@@ -49,6 +49,7 @@ def test_a_new_project_requires_pysedna_only_in_the_version_that_has_generated_i
         "==1+local"
     }
     assert "uv" not in tomllib.loads((project / "pyproject.toml").read_text())["tool"]
+    assert "pip install pytest /path/to/pysedna'" in (project / "README.md").read_text()
 
 
 def test_a_new_project_tells_uv_and_its_reader_where_the_checkout_is(tmp_path, monkeypatch):
