@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
-from informers import InvalidError, NotFoundError
+from informers import InvalidError, NotFoundError, Object
 from pysedna.controller import AdmissionRequest, CustomResource, Manager
 from pysedna.testing import FakeClient, install_webhooks, local_webhooks
+from pysedna.testing.control_plane import install
 from tests.support.cluster import Cluster
 
 
@@ -89,7 +90,7 @@ def test_a_deployed_configuration_of_the_same_name_is_neither_replaced_nor_delet
     with local_webhooks(manager):
         pass
     manager.webhook(ConfigMap, default=default)
-    with pytest.raises(ValueError, match="which no test has created"), local_webhooks(manager):
+    with pytest.raises(ValueError, match="not this test's"), local_webhooks(manager):
         pass
 
 
@@ -97,5 +98,18 @@ def test_install_webhooks_redirects_no_deployed_configuration_of_an_existing_clu
     embedded_cluster: Cluster, deployed: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("USE_EXISTING_CLUSTER", "true")
-    with pytest.raises(ValueError, match="which no test has created"):
+    with pytest.raises(ValueError, match="not this test's"):
         install_webhooks(embedded_cluster.client, [deployed], url="https://127.0.0.1:1", authority=b"")
+
+
+def test_a_crd_of_an_existing_cluster_keeps_its_deployed_conversion_webhook(monkeypatch: pytest.MonkeyPatch) -> None:
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    spec = {"group": "a.example", "scope": "Cluster", "names": {"kind": "A", "plural": "as"}, "versions": [version]}
+    plain = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "spec": spec}
+    plain["metadata"] = {"name": "as.a.example"}
+    hook = {"conversionReviewVersions": ["v1"], "clientConfig": {"service": {"name": "a", "namespace": "b"}}}
+    stored = Object.from_dict(plain | {"spec": spec | {"conversion": {"strategy": "Webhook", "webhook": hook}}})
+    monkeypatch.setattr(install, "find", lambda *key: stored)  # only a real API server stores such a CRD
+    monkeypatch.setenv("USE_EXISTING_CLUSTER", "true")
+    with pytest.raises(ValueError, match="not this test's"):
+        install.install_crds(FakeClient(), [plain], timeout=1)

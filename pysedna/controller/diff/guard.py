@@ -72,7 +72,8 @@ class _Guard:
         elif event in CONNECTIONS:
             self._check_connection(arguments[1])
         elif self._rejecting_server is None and (client := compiled_client(event, arguments)):
-            if PathFinder.find_spec(client):  # many libraries only try whether such a client is installed
+            # Many libraries only try whether a client is installed, and the user may have a module of the same name.
+            if (found := PathFinder.find_spec(client)) and not str(found.origin).endswith(f"{client}.py"):
                 self._dry_run.reject(f"import {client}, which connects from compiled code, {WITHOUT_FLAG}")
         elif event in PROGRAMS and not _is_in_client():
             self._check_program(*(None if index is None else arguments[index] for index in PROGRAMS[event]))

@@ -9,10 +9,12 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Any
+from urllib.parse import urlsplit
 
 from informers import AlreadyExistsError, ApiError, Client, ConflictError, NotFoundError, Object, ObjectKey, ObjectLike
 from informers.objects import as_mapping
 from informers.support import checked
+from pysedna.serving.addresses import is_loopback
 from pysedna.testing.control_plane.errors import ServerStartError
 from pysedna.testing.control_plane.settings import Settings
 
@@ -50,10 +52,10 @@ def delete_exactly(client: Client, obj: Object) -> None:
         client.resource(obj.api_version, obj.kind).delete(obj.key, uid=obj.uid)
 
 
-def name_taken(configuration: Object) -> ValueError:
-    """Return the error for a webhook configuration that a test must not replace."""
+def name_taken(obj: Object) -> ValueError:
+    """Return the error for an object with webhooks that a test must not replace."""
     return ValueError(
-        f"the cluster already has the {configuration.kind} {configuration.name!r}, which no test has created: "
+        f"the cluster already has the {obj.kind} {obj.name!r} with a webhook that is not this test's: "
         "use another name or another cluster"
     )
 
@@ -64,6 +66,7 @@ def install_crds(client: Client, definitions: Iterable[ObjectLike], *, timeout: 
     Raises ApiError if a definition is rejected, and ServerStartError after `timeout` seconds.
     """
     manifests = [*map(as_mapping, definitions)]
+    _check_not_deployed(client, manifests)
     for manifest in manifests:
         create_or_replace(client, manifest)
     wait_until_served(client, manifests, timeout=timeout)
@@ -91,18 +94,33 @@ def install_webhooks(client: Client, configurations: Iterable[ObjectLike], *, ur
         every ``clientConfig.service`` is replaced by this URL, with the ``path`` of the service reference appended.
     :param authority: the CA certificate, in PEM format, with which the API server verifies the webhook server
     :raises ApiError: a configuration is rejected
-    :raises ValueError: ``USE_EXISTING_CLUSTER`` is set, and a configuration of the same name calls a Service there
+    :raises ValueError: ``USE_EXISTING_CLUSTER`` is set, and a configuration of the same name calls another server
     """
-    bundle, manifests = base64.b64encode(authority).decode(), [*map(as_mapping, configurations)]
+    bundle = base64.b64encode(authority).decode()
+    manifests = []
+    for each in map(as_mapping, configurations):
+        hooks = [{**hook, "clientConfig": _at_url(hook["clientConfig"], url, bundle)} for hook in each["webhooks"]]
+        manifests.append({**each, "webhooks": hooks})
+    _check_not_deployed(client, manifests)
+    for manifest in manifests:
+        create_or_replace(client, manifest)
+
+
+def _check_not_deployed(client: Client, manifests: Iterable[Definition]) -> None:
+    """On an existing cluster, raise ValueError if a manifest would take its webhook away from a deployed operator."""
     for each in manifests if Settings.from_environment().use_existing_cluster else ():
         found = find(client, each["apiVersion"], each["kind"], each["metadata"]["name"])
-        if found is not None and any("service" in hook["clientConfig"] for hook in found.get("webhooks") or ()):
+        if found is not None and not _servers(found.to_dict()) <= _servers(each):
             raise name_taken(found)
-    for configuration in manifests:
-        hooks = [
-            {**hook, "clientConfig": _at_url(hook["clientConfig"], url, bundle)} for hook in configuration["webhooks"]
-        ]
-        create_or_replace(client, {**configuration, "webhooks": hooks})
+
+
+def _servers(manifest: Definition) -> set[str]:
+    """Return the Services and the hosts that a webhook configuration or a CRD calls, apart from this machine."""
+    conversion = ((manifest.get("spec") or {}).get("conversion") or {}).get("webhook")
+    configs = [hook["clientConfig"] for hook in manifest.get("webhooks") or filter(None, [conversion])]
+    hosts = {urlsplit(each["url"]).hostname or "" for each in configs if "url" in each}
+    services = {"{namespace}/{name}".format_map(each["service"]) for each in configs if "service" in each}
+    return services | {host for host in hosts if not is_loopback(host)}
 
 
 def _is_served(client: Client, definition: Definition) -> bool:

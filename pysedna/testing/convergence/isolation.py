@@ -7,8 +7,10 @@ import inspect
 import sys
 import threading
 import traceback
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from socket import SocketType
 from types import FrameType
 from typing import Any
 from unittest import mock
@@ -16,16 +18,18 @@ from weakref import WeakSet
 
 from pysedna.controller.diff.side_effects import CONNECTIONS, LOOKUP, PROGRAMS, describe_address
 
-# A lookup counts as a connection, because some compiled clients, such as psycopg, look up their host in Python.
-_EVENTS = frozenset({LOOKUP, *CONNECTIONS, *PROGRAMS})
+_REQUEST = "http.client.send"  # a client may have opened its connection before the check
+_EVENTS = frozenset({LOOKUP, _REQUEST, *CONNECTIONS, *PROGRAMS})
+_OURS = ("informers", "pysedna", "workqueue")
 _REMEDIES = (
-    "assert_converges invents deletions, so it lets no call reach a real system. Replace that system with a fake. "
-    "Or, if the system exists only for this test, pass reset= with a function that resets it."
+    "assert_converges invents deletions, so it lets no call reach a real system. Replace that system with a fake, for "
+    "example through lifespans=. If the system exists only for this test, pass reset= with a function that resets it. "
+    "To allow harmless calls, pass offline=False."
 )
 
 
 class _Guard:
-    """Rejects the side effects of the threads that run a check, and of the threads that these have started.
+    """Rejects the side effects of the threads that run a check, and of the threads that these have given work to.
 
     Other threads, such as those of a fixture's server, are left alone.
     """
@@ -40,7 +44,7 @@ class _Guard:
             return
         if action := _action(event, arguments):
             self.rejected.append(error := PermissionError(f"the test tried to {action}. {_REMEDIES}"))
-            error.add_note("".join(["The call:\n", *traceback.format_list(_callers())]).rstrip())
+            error.add_note("".join(traceback.format_list(_callers())).rstrip())
             raise error
 
 
@@ -62,15 +66,28 @@ def isolated() -> Iterator[None]:
     """Reject connections and subprocesses within the block. Then raise AssertionError, even if the error was caught."""
     guard, rejected = _guard(), list[PermissionError]()
     guard.threads.add(threading.current_thread())
-    guard.rejected, start = rejected, threading.Thread.start
+    guard.rejected, start, submit = rejected, threading.Thread.start, ThreadPoolExecutor.submit
 
     def start_guarded(thread: threading.Thread) -> None:
         if threading.current_thread() in guard.threads:
             guard.threads.add(thread)
         start(thread)
 
+    def submit_guarded(pool: ThreadPoolExecutor, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+        is_guarded = threading.current_thread() in guard.threads
+
+        def run() -> Any:
+            if is_guarded:  # the pool may have started this thread before the check
+                guard.threads.add(threading.current_thread())
+            return function(*args, **kwargs)
+
+        return submit(pool, run)
+
     try:
-        with mock.patch.object(threading.Thread, "start", start_guarded):
+        with (
+            mock.patch.object(threading.Thread, "start", start_guarded),
+            mock.patch.object(ThreadPoolExecutor, "submit", submit_guarded),
+        ):
             yield
     except Exception:  # any other failure is probably a consequence
         if not rejected:
@@ -82,22 +99,25 @@ def isolated() -> Iterator[None]:
 
 
 def _action(event: str, arguments: tuple[Any, ...]) -> str | None:
-    if event in PROGRAMS:
-        return "start a subprocess"  # without its arguments, which may contain a password
+    """Return what an event is about to do to another system, or None if it does nothing to one."""
+    if event in PROGRAMS:  # a command line may contain a password
+        return f"start the subprocess {arguments[0]}" if event == "subprocess.Popen" else "start a subprocess"
+    if event == _REQUEST:
+        client = arguments[0]
+        return f"send a request to {client.host}:{client.port}" if isinstance(client.sock, SocketType) else None
+    # The lookup of a host with a port counts too, because psycopg does only that step in Python.
     address = arguments[:2] if event == LOOKUP else arguments[1]
     # Where the system lacks socket pairs, the event loop connects to itself.
     is_pair = any(frame.f_code.co_name.endswith("socketpair") for frame, _ in _stack())
-    return None if address is None or is_pair else f"connect to {describe_address(address)}"
+    return None if arguments[1] is None or is_pair else f"connect to {describe_address(address)}"
 
 
 def _callers() -> list[traceback.FrameSummary]:
-    """Return the two innermost frames of the user's own code, the outer one first."""
-    frames = []
-    for frame, line in _stack():
-        package, file = frame.f_globals.get("__name__", "").partition(".")[0], frame.f_code.co_filename
-        if package not in (*sys.stdlib_module_names, "pysedna", "informers") and "site-packages" not in file:
-            frames.append((frame, line))
-    return [*reversed(traceback.StackSummary.extract(iter(frames[:2])))]
+    """Return the two innermost frames of the user's code, or else of other packages, the outer frame first."""
+    skipped = {*sys.stdlib_module_names, *_OURS}
+    frames = [each for each in _stack() if each[0].f_globals.get("__name__", "").partition(".")[0] not in skipped]
+    own = [each for each in frames if "site-packages" not in each[0].f_code.co_filename]
+    return [*reversed(traceback.StackSummary.extract(iter((own or frames)[:2])))]
 
 
 def _stack() -> list[tuple[FrameType, int]]:

@@ -90,6 +90,7 @@ class Scenario:
     quiet: float = 0.0
     lifespans: Values | None = None
     clusters: Mapping[str, Client] | None = None
+    offline: bool = False
     name: str = ""
     """The name of a scenario that was generated from an example object, or "" if the user wrote the steps.
 

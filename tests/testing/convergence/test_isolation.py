@@ -8,7 +8,8 @@ import subprocess
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
+from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
@@ -89,23 +90,42 @@ def test_setup_is_guarded_too(server: socket.socket) -> None:
 
 
 def test_a_subprocess_fails_the_check(tmp_path: Path) -> None:
-    with pytest.raises(AssertionError, match="start a subprocess"):
+    with pytest.raises(AssertionError, match="start the subprocess touch"):
         check(lambda app, context: subprocess.run(["touch", tmp_path / "file"], check=True) and None)
     assert not (tmp_path / "file").exists()
 
 
-def test_with_reset_the_operator_reaches_the_server_of_the_test(server: socket.socket) -> None:
-    check(lambda app, context: connect(server.getsockname()), reset=lambda: None)
+@pytest.mark.parametrize("options", [{"reset": lambda: None}, {"offline": False}], ids=["reset", "not offline"])
+def test_a_test_can_let_the_operator_reach_its_server(server: socket.socket, options: dict[str, Any]) -> None:
+    check(lambda app, context: connect(server.getsockname()), **options)
     assert was_reached(server)
 
 
-def test_the_threads_of_a_fixture_and_the_threads_that_they_start_may_connect(server: socket.socket) -> None:
-    def in_new_thread() -> None:
-        thread = threading.Thread(target=connect, args=(server.getsockname(),))
-        thread.start()
-        thread.join()
+def test_a_test_that_resets_a_fake_can_stay_offline(server: socket.socket) -> None:
+    with pytest.raises(AssertionError, match="tried to connect"):
+        check(lambda app, context: connect(server.getsockname()), reset=lambda: None, offline=True)
 
-    with ThreadPoolExecutor(1) as fixture:
-        fixture.submit(int).result()
-        check(lambda app, context: fixture.submit(in_new_thread).result())
+
+def test_a_pool_whose_thread_is_older_than_the_check_is_guarded(server: socket.socket) -> None:
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(int).result()
+        with pytest.raises(AssertionError, match="tried to connect"):
+            check(lambda app, context: pool.submit(connect, server.getsockname()).result())
+
+
+def test_a_connection_that_is_older_than_the_check_sends_no_request(server: socket.socket) -> None:
+    with closing(HTTPConnection(*server.getsockname())) as client:
+        client.connect()
+        with pytest.raises(AssertionError, match="tried to send a request"):
+            check(lambda app, context: client.request("DELETE", "/bucket"))
+    server.setblocking(True)
+    with server.accept()[0] as connection:
+        assert connection.recv(1) == b""
+
+
+def test_the_thread_of_a_fixture_may_connect_during_the_check(server: socket.socket) -> None:
+    has_begun = threading.Event()
+    fixture = threading.Thread(target=lambda: has_begun.wait() and connect(server.getsockname()))
+    fixture.start()
+    check(lambda app, context: has_begun.set() or fixture.join())
     assert was_reached(server)

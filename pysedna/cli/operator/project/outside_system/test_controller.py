@@ -59,4 +59,5 @@ def test_the_controller_survives_faults(consul: FakeConsul) -> None:
         services=[consul],
         external=lambda: consul.values,
         reset=consul.values.clear,
+        offline=True,  # a call that is not faked fails the test, and reaches no real system
     )
