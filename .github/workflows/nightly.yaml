@@ -28,7 +28,7 @@ jobs:
       - uses: actions/checkout@v4
         with: {persist-credentials: false}
       - uses: actions/setup-python@v5
-        with: {python-version: "3.14"}
+        with: {python-version-file: .python-version}
       - uses: mamba-org/setup-micromamba@v2
       - run: make ${{ matrix.target }}
   upgrade:
@@ -44,7 +44,7 @@ jobs:
       - uses: actions/checkout@v4
         with: {persist-credentials: false, fetch-depth: 0}  # the earlier commit is installed from the history
       - uses: actions/setup-python@v5
-        with: {python-version: "3.14"}
+        with: {python-version-file: .python-version}
       - run: make test-upgrade FROM=${{ matrix.from }}
   next-python:
     name: make test-readme on the next Python
@@ -64,6 +64,6 @@ jobs:
       - uses: actions/checkout@v4
         with: {persist-credentials: false}
       - uses: actions/setup-python@v5
-        with: {python-version: "3.14"}
+        with: {python-version-file: .python-version}
       # The elections under faults create network namespaces, which needs root.
       - run: sudo --preserve-env=PATH make soak PYTHON="$pythonLocation/bin/python"

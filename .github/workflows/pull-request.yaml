@@ -22,7 +22,7 @@ jobs:
       - uses: actions/checkout@v4
         with: {persist-credentials: false}
       - uses: actions/setup-python@v5
-        with: {python-version: "3.14"}
+        with: {python-version-file: .python-version}
       - uses: mamba-org/setup-micromamba@v2
         if: matrix.target == 'lint-workflows'
       - run: make ${{ matrix.target }}

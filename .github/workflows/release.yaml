@@ -13,7 +13,7 @@ jobs:
       - uses: actions/checkout@v4
         with: {persist-credentials: false}
       - uses: actions/setup-python@v5
-        with: {python-version: "3.14"}
+        with: {python-version-file: .python-version}
       - run: make lint test-all test-kube
   build:
     runs-on: ubuntu-24.04
@@ -22,7 +22,7 @@ jobs:
       - uses: actions/checkout@v4
         with: {persist-credentials: false}
       - uses: actions/setup-python@v5
-        with: {python-version: "3.14"}
+        with: {python-version-file: .python-version}
       - run: make dist TAG="$GITHUB_REF_NAME" REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - uses: actions/upload-artifact@v4
         with: {name: dist, path: dist/, if-no-files-found: error}

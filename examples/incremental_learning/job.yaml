@@ -31,7 +31,7 @@ spec:
         containers:
           - &worker
             name: worker
-            image: python:3.13-slim
+            image: python:3.15-slim
             command: [python, /code/worker.py]
             args: [train]
             volumeMounts: [{name: code, mountPath: /code}]

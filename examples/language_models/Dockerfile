@@ -2,9 +2,9 @@
 #   docker build --file examples/language_models/Dockerfile --target cloud --tag transformers .
 #   docker build --file examples/language_models/Dockerfile --target edge --tag edge-server .
 
-FROM python:3.13-slim AS base
+FROM python:3.15-slim AS base
 # The base image has no bytecode. Without this line, each start would compile the standard library again.
-RUN python -m compileall -q -x site-packages /usr/local/lib/python3.13
+RUN python -m compileall -q -x site-packages /usr/local/lib/python3.15
 COPY examples/language_models/requirements.txt /
 RUN python -m venv /app && /app/bin/pip install --no-cache-dir --requirement /requirements.txt
 # PyTorch asks for the name of the user and for a home directory, which this user does not have.

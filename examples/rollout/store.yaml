@@ -14,7 +14,7 @@ spec:
   nodeName: cloud
   containers:
     - name: server
-      image: python:3.13-slim
+      image: python:3.15-slim
       command: [python, -m, http.server, --directory, /srv/models]
       readinessProbe: {tcpSocket: {port: 8000}, periodSeconds: 1}
       volumeMounts: [{name: models, mountPath: /srv/models}]

@@ -1,7 +1,7 @@
 """Builds the guest's disk: Debian with a kubelet, containerd, and the images of this checkout.
 
 Debian, a compiler and the base images are built once. A change of the checkout repeats only the last step, which builds
-deploy/Dockerfile and writes the disk. No image is pulled: Debian's Python stands in for ``python:3.13-slim``, and
+deploy/Dockerfile and writes the disk. No image is pulled: Debian's Python stands in for ``python:3.15-slim``, and
 its PostgreSQL for ``postgres:18``.
 """
 
@@ -162,10 +162,10 @@ def _bootstrap_compiler(folder: Path) -> None:
 def _build_base_images(folder: Path) -> None:
     debian = folder / "debian"
     _bootstrap(debian, BASE_PACKAGES)
-    _build_image("python:3.13-slim", debian, "FROM scratch", "COPY . /", "ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin")
+    _build_image("python:3.15-slim", debian, "FROM scratch", "COPY . /", "ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin")
     _build_image("pause:1", debian / "usr/bin", "FROM scratch", "COPY catatonit /", 'CMD ["/catatonit", "-P"]')
     _build_image(
-        "numpy:1", GUEST, "FROM python:3.13-slim", "RUN pip install --no-cache-dir --break-system-packages numpy"
+        "numpy:1", GUEST, "FROM python:3.15-slim", "RUN pip install --no-cache-dir --break-system-packages numpy"
     )
     shutil.rmtree(debian)
     _bootstrap(debian, DATABASE_PACKAGES)
@@ -183,14 +183,14 @@ def _write_disk(folder: Path, programs: Path) -> None:
     with tempfile.TemporaryDirectory() as example:  # COPY does not follow the link sedna_worker.py
         shutil.copytree(ROOT / "examples/federated_learning", Path(example, "files"))
         _build_image("worker:1", Path(example), "FROM numpy:1", "COPY files /example")
-    _build_image("hog:1", GUEST, "FROM python:3.13-slim", "COPY hog.pl /", 'CMD ["perl", "/hog.pl"]')
+    _build_image("hog:1", GUEST, "FROM python:3.15-slim", "COPY hog.pl /", 'CMD ["perl", "/hog.pl"]')
     _build_local_controller()
     with tempfile.TemporaryDirectory() as projects:
         _run("pysedna", "new", "demo", cwd=projects)
         _buildah(*_BUILD, "--tag=demo:1", f"--build-context=pysedna={ROOT}", Path(projects, "demo"))
     shop = _build_shop()
     ours = ("pysedna:0.1.0", "pysedna-downloader:0.1.0")
-    for image in ("pause:1", *ours, "worker:1", "hog:1", "demo:1", "lc:1", "python:3.13-slim", *shop):
+    for image in ("pause:1", *ours, "worker:1", "hog:1", "demo:1", "lc:1", "python:3.15-slim", *shop):
         archive = node / f"mnt/{image.replace(':', '-')}.tar"
         archive.unlink(missing_ok=True)
         _buildah("push", image, f"docker-archive:{archive}:{image}")
@@ -215,7 +215,7 @@ def _build_local_controller() -> None:
     """Build the image of the program that SEDNA_LC names, or else of the simulated local controller."""
     if program := os.environ.get("SEDNA_LC"):
         path = Path(program).resolve()
-        _build_image("lc:1", path.parent, "FROM python:3.13-slim", f"COPY {path.name} /lc", 'CMD ["/lc"]')
+        _build_image("lc:1", path.parent, "FROM python:3.15-slim", f"COPY {path.name} /lc", 'CMD ["/lc"]')
     else:
         start = 'ENTRYPOINT ["catatonit", "--", "python", "/local_controller.py"]'
         _build_image("lc:1", GUEST, "FROM pysedna:0.1.0", "COPY local_controller.py /", "USER 0", start)

@@ -178,7 +178,7 @@ def test_pinned_workers_keep_running_through_an_outage_that_evicts_other_pods(no
 @contextmanager
 def web_server(node: Node, arguments: list[str]) -> Iterator[None]:
     """Run Python with `arguments` in a pod that listens on port 8099 of the node. Afterwards, delete all services."""
-    server: dict[str, Any] = {"name": "server", "image": "python:3.13-slim", "command": ["python", *arguments]}
+    server: dict[str, Any] = {"name": "server", "image": "python:3.15-slim", "command": ["python", *arguments]}
     server |= {"readinessProbe": {"tcpSocket": {"port": 8099}, "periodSeconds": 2}, "volumeMounts": [STORE_MOUNT]}
     spec = {"hostNetwork": True, "terminationGracePeriodSeconds": 0, "containers": [server], "volumes": [STORE]}
     node.wait("node/cloud --for condition=MemoryPressure=False")  # the pods are BestEffort
@@ -196,7 +196,7 @@ def hub(node: Node) -> Iterator[dict[str, Any]]:
     with web_server(node, ["-c", program]):
         yield {
             "name": "worker",
-            "image": "python:3.13-slim",
+            "image": "python:3.15-slim",
             "command": ["sh", "-c", "cat $MODEL_URL/model.safetensors; echo; exec catatonit -P"],
             "env": [{"name": "HF_ENDPOINT", "value": "http://10.0.2.15:8099"}],
         }
@@ -270,7 +270,7 @@ def free_millicores(node: Node) -> int:
 
 def site(name: str, millicores: int) -> dict[str, Any]:
     """Return a service whose worker logs what it does. The image of its sidecar does not have the command `true`."""
-    worker: dict[str, Any] = {"name": "worker", "image": "python:3.13-slim", "command": ["sh", "-c", SITE_WORKER, name]}
+    worker: dict[str, Any] = {"name": "worker", "image": "python:3.15-slim", "command": ["sh", "-c", SITE_WORKER, name]}
     worker |= {"volumeMounts": [STORE_MOUNT], "resources": {"requests": {"cpu": f"{millicores}m"}}}
     spec = {"hostNetwork": True, "volumes": [STORE], "containers": [worker, {"name": "sidecar", "image": "pause:1"}]}
     return {
