@@ -39,9 +39,9 @@ HASHES = {
         "flower-train-2": "bd582cb6cf5116c4",
     },
     "incremental_learning/job.yaml": {
-        "overheating-train-0": "53377aa14299d00b",
-        "overheating-eval-0": "0e08085ffc41d6b1",
-        "overheating-inference-0": "609e0b88e67934d7-62919afb6f6b9ef3",
+        "overheating-train-0": "44660fa1d12dd130",
+        "overheating-eval-0": "1704076e350c10b5",
+        "overheating-inference-0": "3879bb4d22509cec-62919afb6f6b9ef3",
     },
     "joint_inference/service.yaml": {
         "fault-detection-deployment-cloud": "30a9250678f98445-b38f580c0c48b657",
