@@ -1,37 +1,54 @@
 """The `pysedna` command line. Each subcommand has its own module, and `main` reports errors as one-line messages.
 
-So that each command starts quickly, the subcommand modules import only click at module level. They import everything
-else when the command runs.
+A command imports only its own module. `--help` imports them all, so they import only click at module level, and
+everything else when the command runs.
 """
 
 import io
 import os
 import sys
+from collections import UserDict
 from contextlib import suppress
+from importlib import import_module
+from typing import Any
 
 import click
 
-from pysedna.cli import crds, origins
-from pysedna.cli.cluster import install_kube, localcluster, simulate
+from pysedna.cli import origins
 from pysedna.cli.common import Failure
-from pysedna.cli.operator import diff, manifests, models, new, run
-from pysedna.cli.qrm import agent, webhook
-from pysedna.cli.sedna import demo, manager, status, tunnel, validate
 
 SIGNALLED = 130
-SECTIONS = {  # the headings of --help; each section lists its commands in the order in which a user needs them
-    "Write and run an operator": (
-        new.command,
-        models.command,
-        run.command,
-        manifests.command,
-        crds.command,
-        diff.command,
-    ),
-    "Test an operator": (localcluster.command, install_kube.command, simulate.command),
-    "Run Sedna jobs": (demo.command, validate.command, manager.command, status.command, tunnel.command),
-    "Set OOM priorities on nodes": (agent.command, webhook.command),
+# The headings of --help. Each section has the modules of its commands, in the order in which a user needs them.
+SECTIONS = {
+    "Write and run an operator": {
+        "new": "operator.new",
+        "models": "operator.models",
+        "run": "operator.run",
+        "manifests": "operator.manifests",
+        "crds": "crds",
+        "diff": "operator.diff",
+    },
+    "Test an operator": {
+        "localcluster": "cluster.localcluster",
+        "install-kube": "cluster.install_kube",
+        "simulate": "cluster.simulate",
+    },
+    "Run Sedna jobs": {
+        "demo": "sedna.demo",
+        "validate": "sedna.validate",
+        "manager": "sedna.manager",
+        "status": "sedna.status",
+        "tunnel": "sedna.tunnel",
+    },
+    "Set OOM priorities on nodes": {"qrm": "qrm.agent", "webhook": "qrm.webhook"},
 }
+
+
+class _ImportedOnUse(UserDict[str, Any]):
+    """Holds the name of a module for each command, and returns the command that this module defines."""
+
+    def __getitem__(self, name: str) -> Any:
+        return import_module(f"pysedna.cli.{self.data[name]}").command
 
 
 class _Commands(click.Group):
@@ -50,14 +67,14 @@ class _Commands(click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         width = max(map(len, self.commands))  # align the descriptions of all sections in the same column
-        for heading, commands in SECTIONS.items():
+        for heading, names in SECTIONS.items():
             with formatter.section(heading):
-                formatter.write_dl([(f"{each.name:{width}}", each.get_short_help_str()) for each in commands])
+                formatter.write_dl([(f"{name:{width}}", self.commands[name].get_short_help_str()) for name in names])
 
 
 @click.group(
     cls=_Commands,
-    commands=[command for commands in SECTIONS.values() for command in commands],
+    commands=_ImportedOnUse({name: module for section in SECTIONS.values() for name, module in section.items()}),
     context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
 )
 @click.version_option(package_name="pysedna")

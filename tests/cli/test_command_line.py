@@ -127,7 +127,8 @@ def test_help_describes_each_command_in_one_whole_line_of_80_columns(group: list
 
 
 def test_help_and_reference_have_the_same_sections_and_order() -> None:
-    expected = [line for heading, commands in SECTIONS.items() for line in (heading, *(each.name for each in commands))]
+    expected = [line for heading, names in SECTIONS.items() for line in (heading, *names)]
+    assert [command.name for command in cli.commands.values()] == [*cli.commands]
     output = CliRunner().invoke(cli, ["--help"]).output.partition("Show this message and exit.")[2]
     assert re.findall(r"^(?:  )?(\w.*?)(?::$|  )", output, re.MULTILINE) == expected
     page = (Path(__file__).parents[2] / "docs/reference/command-line.rst").read_text()
@@ -135,7 +136,8 @@ def test_help_and_reference_have_the_same_sections_and_order() -> None:
 
 
 def test_the_command_line_itself_imports_nothing_heavy() -> None:
-    code = "import sys, pysedna.cli; print(sorted(sys.modules.keys() & {'kubernetes', 'aiohttp', 'rich', 'msgspec'}))"
+    code = "import sys, pysedna.cli; [*pysedna.cli.cli.commands.values()]; "
+    code += "print(sorted(sys.modules.keys() & {'kubernetes', 'aiohttp', 'rich', 'msgspec'}))"
     result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert result.stdout.strip() == "[]"
 

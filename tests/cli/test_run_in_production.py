@@ -120,10 +120,26 @@ HttpBackend.watch = report
     assert 200 <= int(line.split()[-1]) <= 300
 
 
-def test_without_an_endpoint_opentelemetry_is_not_imported(arguments):
-    check = "import atexit, os, sys; atexit.register(lambda: 'opentelemetry' in sys.modules and os._exit(1))"
-    with running(arguments, before=check) as log:
-        lines_with(log, "has read it", "reconcile failed")
+PLAIN_OPERATOR = """
+def setup(manager):
+    manager.controller("read", ("v1", "Secret"), lambda key, context: context.log.info("has read it"))
+"""
+UNUSED_BY_A_PLAIN_OPERATOR = {
+    *("aiohttp", "asyncio", "cryptography", "hypothesis", "jsonschema", "kubernetes"),
+    *("lightkube", "multiprocessing", "opentelemetry", "pydantic", "re2", "rich", "wsproto"),
+    *("pysedna.admission", "pysedna.controller.clusters.members", "pysedna.controller.diff", "pysedna.sedna"),
+    *("pysedna.testing", "pysedna.cli.cluster", "pysedna.cli.operator.new", "pysedna.cli.qrm", "pysedna.cli.sedna"),
+}
+
+
+def test_a_start_imports_no_heavy_module_that_the_operator_does_not_use(arguments, tmp_path):
+    Path(arguments[1]).write_text(PLAIN_OPERATOR)
+    modules = tmp_path / "modules"
+    write = f"pathlib.Path({str(modules)!r}).write_text(' '.join(sys.modules))"
+    save = f"import atexit, pathlib, sys; atexit.register(lambda: {write})"
+    with running(arguments, before=save) as log:
+        lines_with(log, "has read it")
+    assert UNUSED_BY_A_PLAIN_OPERATOR.intersection(modules.read_text().split()) == set()
 
 
 CONTROLLER, QUEUE = {"controller": "read"}, {"name": "read", "controller": "read"}

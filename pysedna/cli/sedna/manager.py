@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from pysedna.cli.common import set_up_logging
-from pysedna.cli.manager_options import SUBDOMAIN, ManagerOptions, manager_options
+from pysedna.cli.manager_options import SUBDOMAIN, ManagerOptions, import_runtime, manager_options
 from pysedna.cli.sedna.edge_options import EdgeOptions, edge_options
 from pysedna.cli.sedna.host_paths import host_paths_option
 from pysedna.cli.sedna.plugins import load_controllers
@@ -101,6 +101,7 @@ def command(
 
     The name of the manager is pysedna-manager. Install the CRDs first: pysedna crds | kubectl apply -f -
     """
+    import_runtime()
     setups = load_controllers(controllers)
     edge_layer = EdgeOptions(**{field.name: values.pop(field.name) for field in fields(EdgeOptions)})
     options = ManagerOptions(name="pysedna-manager", **values)

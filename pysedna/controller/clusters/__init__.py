@@ -1,6 +1,7 @@
 """The member clusters of a hub: see `Manager.clusters`, `Context.cluster` and docs/howto/manage-other-clusters.md.
 
 - `members` keeps one `Member` for each Secret, and gives reconciles access to the members.
+- `secret` makes the client for a Secret, unless the operator has its own function.
 - `users` queues the objects that use a member when its state changes.
 - `member` connects to one member cluster and probes it, on a thread. No reconcile waits for that thread.
 - `connection` is a client of a member with its caches. It lives until a probe fails or the Secret changes.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import logging
 import threading
 import time
@@ -10,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Protocol
 from weakref import WeakSet
 
-from informers import Client, ConfigError, Object, ObjectKey
+from informers import Client, Object, ObjectKey
 from pysedna.controller.clusters import health
 from pysedna.controller.clusters.connection import Connection, Settings
 from pysedna.controller.clusters.health import Reason
@@ -29,14 +28,6 @@ _TIDY_SECONDS = 10.0  # how often deleted objects and removed servers are forgot
 _JOIN_SECONDS = 0.25  # how long a stop waits for the threads of all members
 
 Connect = Callable[[Object], Client | None]
-
-
-def from_secret(secret: Object) -> Client:
-    """Return a client for the kubeconfig under the key ``kubeconfig`` of a Secret."""
-    data = secret.get("data") or {}
-    if "kubeconfig" not in data:
-        raise ConfigError(f"the Secret has no key 'kubeconfig' (found: {', '.join(sorted(data)) or 'none'})")
-    return Client.from_kubeconfig_text(base64.b64decode(data["kubeconfig"]))
 
 
 class Phase(Protocol):

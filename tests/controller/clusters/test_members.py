@@ -19,7 +19,8 @@ from informers import (
 )
 from pysedna import ClusterNotFound, ClusterUnavailable, LeaderElection, Watch
 from pysedna.controller import ALL_NAMESPACES, Cancelled, ControllerError, DuplicateName, TemporaryError
-from pysedna.controller.clusters import health, members
+from pysedna.controller.clusters import health
+from pysedna.controller.clusters.secret import from_secret
 from pysedna.testing import FakeClient, reconcile_once, running_manager
 from tests.controller.clusters.hubs import (
     CONFIG_MAP,
@@ -392,7 +393,7 @@ def test_an_error_of_connect_shows_no_value_of_the_secret(hub, caplog):
 )
 def test_an_invalid_secret_is_explained(hub, data, reason):
     hub.client.resource(SECRET).replace(manifest(SECRET, EDGE, data=data), unconditional=True)
-    with hub.running(members.from_secret):
+    with hub.running(from_secret):
         assert reason in str(hub.expect(ClusterUnavailable)[-1])
 
 
