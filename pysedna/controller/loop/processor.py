@@ -20,6 +20,7 @@ from cachetools import TTLCache
 
 from informers import Client, InformerStopped, ObjectKey, SharedInformer, Timeout
 from informers.cache import on_unsynced_read
+from informers.objects import DecodedFields
 from informers.record import EventRecorder
 from informers.redaction import redact_record
 from informers.support import configured_tracer
@@ -149,9 +150,10 @@ class Processor:
         """Call the handler, and return what it has returned or raised."""
         token = on_unsynced_read.set(self._require_sync)
         try:
-            result: object = self._handler(key, attempt)
-            if result is not None and inspect.isawaitable(result):
-                result = self._run_coroutine(result, attempt)
+            with DecodedFields():
+                result: object = self._handler(key, attempt)
+                if result is not None and inspect.isawaitable(result):
+                    result = self._run_coroutine(result, attempt)
         except Exception as error:  # noqa: BLE001 - every failure of a reconcile is counted, logged and retried
             return ungrouped(error)
         finally:

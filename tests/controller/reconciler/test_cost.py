@@ -5,6 +5,7 @@ The operator is that of the benchmarks. If this test fails, `python -m cProfile`
 
 import base64
 import logging
+import operator
 import sys
 from types import FrameType
 from typing import Any
@@ -74,3 +75,21 @@ def test_an_unchanged_object_with_two_children_needs_few_calls(caplog: pytest.Lo
                 controller.queue.done(key)
     assert (outcome, len(client.writes)) == (None, writes)
     assert len(calls) <= MOST_CALLS
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_reconcile_decodes_each_of_many_objects_once(is_async: bool) -> None:
+    config_map, same = ("v1", "ConfigMap"), list[bool]()
+    manifests = [{"metadata": {"name": f"n{n}", "namespace": "default"}, "data": {"n": "1"}} for n in range(300)]
+    client = FakeClient(*({"apiVersion": "v1", "kind": "ConfigMap", **manifest} for manifest in manifests))
+
+    def read_twice(key: Any, context: Context) -> None:
+        first, second = ([each["data"] for each in context.list(config_map)] for _ in range(2))
+        same.extend(map(operator.is_, first, second))
+
+    async def read_on_the_loop(key: Any, context: Context) -> None:
+        read_twice(key, context)
+
+    function = read_on_the_loop if is_async else read_twice
+    reconcile_once(lambda manager: manager.controller("read", config_map, function), client, "default/n0")
+    assert same == [True] * 300

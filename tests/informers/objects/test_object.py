@@ -1,5 +1,6 @@
 """Objects: immutable, lazily decoded, cheap, equal by identity of version."""
 
+import contextvars
 import copy
 import gc
 import itertools
@@ -14,7 +15,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from informers import MalformedObjectError, Object, ObjectKey, OwnerReference
-from informers.objects.source import FieldCache, ObjectSource
+from informers.objects.source import DecodedFields, FieldCache, ObjectSource
 
 POD = {
     "apiVersion": "v1",
@@ -281,6 +282,27 @@ def test_no_kind_gets_more_than_half_of_a_clients_budget():
     first, second, third = (kept_in_each_pass(objects, lambda obj: obj["data"])[-1] for objects in kinds)
     assert (first, third) == (second, 0)
     assert first > 40
+
+
+def uncached(count, size=0):
+    """Return objects of which no `FieldCache` keeps anything."""
+    source = ObjectSource(cache=FieldCache(0))
+    manifests = ({"metadata": {"name": f"n{n}"}, "data": {"text": "x" * size}} for n in range(count))
+    return [Object.from_dict(manifest, source=source) for manifest in manifests]
+
+
+def test_a_block_decodes_each_field_once_and_frees_it_at_its_end():
+    objects, read = uncached(1000), operator.itemgetter("data")
+    with DecodedFields():
+        assert kept_in_each_pass(objects, read) == [1000, 1000]
+        inherited = contextvars.copy_context()
+    assert kept_in_each_pass(objects, read) == [0, 0]
+    assert inherited.run(kept_in_each_pass, objects, read) == [0, 0]
+
+
+def test_a_block_does_not_hold_a_large_cache_that_it_reads_once():
+    with DecodedFields():
+        assert kept_in_each_pass(uncached(100, size=1 << 20), operator.itemgetter("data")) == [7, 100]
 
 
 def test_an_object_larger_than_the_whole_cache_is_still_readable():
