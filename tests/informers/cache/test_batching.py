@@ -1,0 +1,132 @@
+"""A reflector rests only beside a busy watch in a loaded process, and never makes a caller wait for its cache."""
+
+import math
+import threading
+
+import pytest
+
+from informers import ReflectorConfig, SharedInformer
+from informers.cache.batching import PERIOD, Batching
+from informers.testing import FakeListWatch
+from tests.support.waiting import TIMEOUT
+
+
+class Simulation:
+    """A reflector whose process uses `cores`, and whose reads take no time."""
+
+    def __init__(self, cores):
+        self.now, self.cpu, self.cores = 1000.0, 0.0, cores
+        self.batching = Batching(lambda: self.cpu)
+
+    def advance(self, seconds):
+        self.now += seconds
+        self.cpu += self.cores * seconds
+
+    def stream(self, rate, seconds=10, has_backlog=False):
+        """Read events that arrive at a fixed rate, and return the share of the time that was spent resting."""
+        began, read, rested = self.now, 0, 0.0
+        while self.now < began + seconds:
+            self.advance(max(0.0, began + (read + 1) / rate - self.now))
+            arrived = math.floor((self.now - began) * rate + 1e-6)
+            rest = self.batching.rest(self.now, arrived - read, has_backlog=has_backlog)
+            assert 0 <= rest <= PERIOD
+            self.advance(rest and rest + 0.0001)  # a thread wakes up a little late
+            read, rested = arrived, rested + rest
+        return rested / seconds
+
+    def chain(self, events_per_step, steps=2000, step=0.005):
+        """Read events of which each batch causes the next, and return by which factor the rests have slowed them."""
+        began = self.now
+        for _ in range(steps):
+            self.advance(max(step, self.batching.rest(self.now, events_per_step, has_backlog=False)))
+        return (self.now - began) / (steps * step)
+
+
+@pytest.mark.parametrize(
+    ("rate", "cores", "has_backlog", "rests"),
+    [
+        pytest.param(1, 1.0, False, False, id="a quiet watch in a loaded process"),
+        pytest.param(45, 1.0, False, False, id="almost busy"),
+        pytest.param(200, 0.15, False, False, id="a busy watch in an idle process"),
+        pytest.param(5000, 1.0, True, False, id="a watch that is behind"),
+        pytest.param(100, 0.25, False, True, id="busy and loaded"),
+        pytest.param(5000, 1.0, False, True, id="very busy"),
+    ],
+)
+def test_a_reflector_rests_only_if_its_watch_is_busy_and_the_process_is_loaded(rate, cores, has_backlog, rests):
+    share = Simulation(cores).stream(rate, has_backlog=has_backlog)
+    assert share > 0.9 if rests else share == 0
+
+
+@pytest.mark.parametrize(("rate", "cores"), [(10, 1.0), (200, 0.05)], ids=["fewer events", "less load"])
+def test_the_rests_end_soon_after_their_reason(rate, cores):
+    simulation = Simulation(1.0)
+    simulation.stream(200)
+    simulation.cores = cores
+    simulation.stream(rate, seconds=0.3)
+    assert simulation.stream(rate) == 0
+
+
+@pytest.mark.parametrize("events_per_step", [1, 2])
+def test_a_chain_of_events_is_hardly_slowed_and_a_stream_after_it_is_batched(events_per_step):
+    simulation = Simulation(1.0)
+    assert simulation.chain(events_per_step) < 1.06
+    assert simulation.stream(1000, seconds=30) > 0.9
+
+
+def test_the_rests_of_all_reflectors_end_together():
+    ends = set()
+    for start in (0.001, 0.02, 0.04):
+        batching = Batching(iter([0.0, 1.0]).__next__)
+        batching.rest(start - 0.1, 20, has_backlog=False)
+        ends.add(round(start + batching.rest(start, 20, has_backlog=False), 6))
+    assert ends == {PERIOD}
+
+
+def test_a_rest_that_a_caller_has_cut_short_is_not_in_vain():
+    batching = Batching(iter([0.0, 1.0]).__next__)
+    batching.rest(0.0, 20, has_backlog=False)
+    assert batching.rest(0.1, 20, has_backlog=False)
+    batching.on_cut_short()
+    assert batching.rest(0.14, 1, has_backlog=False)
+
+
+@pytest.fixture
+def rests(monkeypatch):
+    """Makes every rest last an hour. The semaphore counts the rests that have begun."""
+    begun = threading.Semaphore(0)
+
+    def rest(self, now, events, *, has_backlog):
+        begun.release()
+        return 3600.0
+
+    monkeypatch.setattr(Batching, "rest", rest)
+    return begun
+
+
+def config_map(name):
+    return {"metadata": {"namespace": "ns", "name": name}}
+
+
+def test_waiting_for_the_cache_and_stopping_both_end_a_rest(rests):
+    source = FakeListWatch()
+    informer = SharedInformer(source)
+    informer.start()
+    informer.wait_for_sync(TIMEOUT)
+    for name in "abc":
+        informer.wait_for(source.add(config_map(name)), TIMEOUT)
+        assert rests.acquire(timeout=TIMEOUT)
+    assert informer.stop(TIMEOUT)
+
+
+def test_the_config_turns_the_rests_off(rests):
+    source, seen = FakeListWatch(), threading.Semaphore(0)
+    informer = SharedInformer(source, reflector_config=ReflectorConfig(batch_when_busy=False))
+    informer.add_event_handler(on_event=lambda event: seen.release())
+    informer.start()
+    informer.wait_for_sync(TIMEOUT)
+    for name in "abc":
+        source.add(config_map(name))
+        assert seen.acquire(timeout=TIMEOUT)
+    assert informer.stop(TIMEOUT)
+    assert not rests.acquire(blocking=False)
