@@ -41,7 +41,7 @@ def test_plain_numbers_deploy_a_model_and_inference_reads_it_without_the_end_of_
     job.finish("eval", {**model, "metrics": {"precision": 0.9, "note": "new"}}, old)
     assert is_deployed(job)
     assert model_metrics(site, "deployed") == [{"key": "note", "value": "new"}, {"key": "precision", "value": "0.9"}]
-    site.until(lambda: "/output/train/1/model.pb" in str(job.worker("inference")["spec"]["volumes"]))
+    site.until(lambda: "/output/train/1/model.pb" in str(job.worker("inference")["spec"].get("initContainers")))
     if site.is_real:
         assert job.node.path("/models/deployed/model.pb").read_text() == "model of round 1...."
 
