@@ -12,12 +12,13 @@ from contextlib import contextmanager
 from queue import SimpleQueue
 from typing import Any
 
-import urllib3
+import msgspec
 from process import TIMEOUT, cpu_seconds, wait_until
 from prometheus_client.parser import text_string_to_metric_families
 
-from informers import Event, EventType, Object, SharedInformerFactory
+from informers import Event, EventType, Object, ReflectorConfig, SharedInformerFactory
 from pysedna.testing import ControlPlane
+from pysedna.testing.control_plane import etcd
 
 Kind = tuple[str, str]
 
@@ -40,7 +41,6 @@ class Cluster:
         self.client, self.kubeconfig, self.install_crds = plane.client, plane.kubeconfig, plane.install_crds
         self.servers, self.folder, self.add_user = plane._servers, plane.folder, plane.add_user
         self._pids = (plane._servers.api_server.pid, plane._servers.etcd.pid)
-        self._etcd_url = plane._servers._etcd_url
 
     def versions(self) -> str:
         """Return the versions of both servers."""
@@ -114,10 +114,13 @@ class Cluster:
             self._etcd("kv/deleterange", {"key": start + b"-", "range_end": start + b"."})
 
     @contextmanager
-    def watching(self, kind: Kind, namespace: str | None, on_event: Callable[[Event], None]) -> Iterator[None]:
-        """Call a function with each event of a kind."""
-        with SharedInformerFactory(self.client, namespace=namespace) as factory:
-            factory.informer(*kind).add_event_handler(on_event=on_event)
+    def watching(
+        self, kind: Kind, namespace: str | None, on_event: Callable[[Event], None], field_selector: str | None = None
+    ) -> Iterator[None]:
+        """Call a function with each event of a kind, as soon as the event arrives."""
+        config = ReflectorConfig(batch_when_busy=False)
+        with SharedInformerFactory(self.client, namespace=namespace, reflector_config=config) as factory:
+            factory.informer(*kind, field_selector=field_selector).add_event_handler(on_event=on_event)
             factory.wait_for_sync(TIMEOUT)
             yield
 
@@ -143,8 +146,5 @@ class Cluster:
         return 1000 * statistics.median(seconds)
 
     def _etcd(self, path: str, request: Mapping[str, Any]) -> dict[str, Any]:
-        body = json.dumps(request, default=lambda data: base64.b64encode(data).decode())
-        response = urllib3.request("POST", f"{self._etcd_url}/v3/{path}", body=body, timeout=TIMEOUT)
-        if response.status != 200:
-            raise RuntimeError(f"etcd responded to {path} with status {response.status}: {response.data!r}")
-        return dict(response.json())
+        body = msgspec.to_builtins(request)  # encodes bytes in base64
+        return etcd.post(self.servers._etcd_url, self.servers._etcd_tls, f"/v3/{path}", body, timeout=TIMEOUT)
