@@ -42,12 +42,13 @@ class Gunzip:
 
     def read(self, size: int) -> bytes:
         """Return up to `size` bytes, or b"" if more input is needed. Raises ValueError for invalid data."""
-        output = bytearray()
-        while len(output) < size and (self._input or self.incomplete):
+        output: list[bytes] = []
+        while size and (self._input or self.incomplete):
             try:
-                output += self._member.decompress(self._input.popleft() if self._input else b"", size - len(output))
+                output.append(self._member.decompress(self._input.popleft() if self._input else b"", size))
             except zlib.error as error:  # type: ignore[misc]  # the stubs of zlib-ng declare an instance
                 raise ValueError(f"the gzip data is corrupt ({error})") from None
+            size -= len(output[-1])
             self.incomplete = not self._member.eof
             if self.incomplete:
                 rest = self._member.unconsumed_tail
@@ -57,7 +58,7 @@ class Gunzip:
                 self._input.appendleft(rest)
             if not self._input:
                 break
-        return bytes(output)
+        return b"".join(output)
 
 
 def gunzip(pieces: Iterable[bytes]) -> Iterator[bytes]:
