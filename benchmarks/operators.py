@@ -16,7 +16,7 @@ from cluster import Cluster
 from peers.application import KINDS, manifests
 from peers.page import CRD
 from process import Process
-from programs import PEERS, Programs, version
+from programs import NO_WATCH_LIST, PEERS, Programs, version
 from report import Figures, Table
 from setting import Setting
 
@@ -56,7 +56,9 @@ election, Events or a rate limit. No operator logs anything about an object that
 - The row "controller-runtime" uses `CreateOrUpdate`. The row "controller-runtime, apply" uses server-side apply, as
   pysedna does. Only pysedna turns off the API server's check for duplicate keys in the request body
   (`fieldValidation=Ignore`).
-- kopf runs without uvloop. Its figures for memory and restart include importing the official Kubernetes client. If
+- controller-runtime drops managedFields from its caches, as pysedna does. No operator uses WatchList, which would make
+  its start more expensive.
+- kopf runs on uvloop. Its figures for memory and restart include importing the official Kubernetes client. If
   someone edits a child, the kopf operator does not repair the child until the operator restarts.
 """
 ABOUT_SCALE = """
@@ -89,8 +91,9 @@ def measure(setting: Setting, row: str, count: int) -> Figures:
     """Let an operator converge in a new namespace, restart it, and delete some of its children."""
     cluster = setting.cluster
     namespace = cluster.new_namespace()
-    start = partial(Process, command(setting.programs, row, namespace), cluster.kubeconfig, NAMESPACE=namespace)
-    _create_pages(cluster, namespace, count)
+    variables = {"NAMESPACE": namespace, **NO_WATCH_LIST}
+    start = partial(Process, command(setting.programs, row, namespace), cluster.kubeconfig, **variables)
+    create_pages(cluster, namespace, count)
     ready: dict[str, float] = {}
 
     def observe(event: Event) -> None:
@@ -191,7 +194,8 @@ def new_page(name: str, namespace: str) -> dict[str, Any]:
     return {"metadata": {"name": name, "namespace": namespace}, "spec": {"title": name, "text": TEXT}}
 
 
-def _create_pages(cluster: Cluster, namespace: str, count: int) -> None:
+def create_pages(cluster: Cluster, namespace: str, count: int) -> None:
+    """Replace the objects of earlier rows with Pages whose names begin with page-00000."""
     clear(cluster)
     cluster.multiply(cluster.client.resource(*PAGE).create(new_page("page-xxxxx", namespace)), FOLDERS[0], count)
 

@@ -1,7 +1,7 @@
 """Installs and builds what the contenders need, outside pysedna's own environment.
 
 Everything is kept in ~/.cache/pysedna/benchmarks, under a name that depends on its sources, and so is made once. All
-contenders in Python get the same interpreter: Python 3.14, from the PATH or from conda-forge.
+contenders in Python get the same interpreter: Python 3.15, from the PATH or from conda-forge.
 """
 
 from __future__ import annotations
@@ -23,7 +23,9 @@ from pysedna.testing import Settings
 ROOT = Path(__file__).resolve().parent.parent
 PEERS = ROOT / "benchmarks" / "peers"
 REQUIREMENTS = PEERS / "requirements.txt"
-PYTHON = "3.14"
+PYTHON = "3.15"
+NO_WATCH_LIST = {"KUBE_FEATURE_WatchListClient": "false"}
+"""The environment in which client-go lists in pages, as pysedna does by default."""
 
 _DESCRIBE = """
 import platform, sysconfig
@@ -38,7 +40,7 @@ class Program:
 
     path: Path | None = None
     build: str = ""
-    """Such as "Python 3.14.0 with PGO"."""
+    """Such as "Python 3.15.0 with PGO"."""
     problem: str = "skipped with --no-peers"
 
     def command(self, *arguments: str | Path) -> list[str | Path]:

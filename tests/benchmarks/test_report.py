@@ -48,6 +48,13 @@ def test_a_ratio_differs_from_that_of_the_printed_figures_only_by_rounding(round
     assert ratio == pytest.approx(figure / base, rel=0.16)  # rounding to two digits changes each number by up to 5%
 
 
+def test_the_baseline_is_the_best_configuration_of_the_peer() -> None:
+    table = Table("Title", "About.")
+    table.measure({"default": taking(1, 5, 5), "tuned": taking(4, 4, 4), "ours": taking(2, 2, 2)}, rounds=3)
+    assert questions.baseline(table, ["absent", "default", "tuned"], "s") == "tuned"
+    assert questions.baseline(table, ["absent"], "s") is None
+
+
 def test_a_peer_that_is_not_installed_is_not_measured() -> None:
     table = Table("Title", "About.")
     missing = Program(problem="Go is not installed")

@@ -30,7 +30,10 @@ func newManager(namespace string) ctrl.Manager {
 	metav1.AddToGroupVersion(scheme.Scheme, pageVersion)
 	manager, err := ctrl.NewManager(ctrl.GetConfigOrDie(), ctrl.Options{ // has no rate limit by default
 		Metrics: metrics.Options{BindAddress: "0"},
-		Cache:   cache.Options{DefaultNamespaces: map[string]cache.Config{namespace: {}}},
+		Cache: cache.Options{
+			DefaultNamespaces: map[string]cache.Config{namespace: {}},
+			DefaultTransform:  cache.TransformStripManagedFields(), // as pysedna does by default
+		},
 	})
 	check(err)
 	return manager
