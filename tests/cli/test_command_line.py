@@ -239,7 +239,7 @@ def test_a_manager_without_a_server_logs_the_error_and_keeps_retrying(tmp_path: 
 
 
 def test_a_manager_says_first_how_to_install_missing_kinds(tmp_path: Path) -> None:
-    patient = "from pysedna.cli import main, sedna; sedna.manager._HINT_SECONDS *= 60; main()"
+    patient = "from pysedna.cli import main; from pysedna.cli.sedna import manager; manager._HINT_SECONDS *= 60; main()"
     with (
         LocalCluster(controllers=False) as cluster,
         started("manager", "--kubeconfig", cluster.kubeconfig, "--http", "", program=("-c", patient)) as process,
