@@ -1,10 +1,11 @@
-"""How pysedna's CPU time grows with the number of index functions, and with the length of a list in a status."""
+"""How pysedna's CPU time grows with the index functions of a cache, the entries of a status and the pods of a job."""
 
 from __future__ import annotations
 
 from functools import partial
 
 import lists
+import sedna
 from peers.inventory import CRD
 from pods import create_pods
 from process import Process
@@ -13,7 +14,7 @@ from report import Figures, Table
 from setting import Setting
 
 FEW, MANY = "few", "many"
-FILL, STATUS = "fill, CPU s", "status, CPU ms"
+FILL, STATUS, JOB = "fill, CPU s", "status, CPU ms", "job, CPU ms"
 INVENTORY = ("example.com/v1", "Inventory")
 WRITES = 5
 
@@ -24,6 +25,7 @@ Both rows are pysedna, on {build}.
   function reads the spec.
 - *Status* is the CPU time of an operator after an edit of an object. The reconcile changes each of {few:,} or {many:,}
   entries of a list in the status. The figure is the mean of {writes} edits.
+- *Job* is the CPU time of the Sedna manager for one reconcile of a federated job with 200 or 1,000 running trainers.
 """
 
 
@@ -36,11 +38,12 @@ def compare(setting: Setting) -> Table:
     create_pods(cluster, namespace, pods)
     cluster.install_crds([CRD])
 
-    def measure(indexes: int, entries: int) -> Figures:
+    def measure(indexes: int, entries: int, trainers: int) -> Figures:
         fill = lists.measure(cluster, pods, ours, lists.LISTER, namespace, f"indexes={indexes}")
-        return {FILL: fill[lists.CPU], STATUS: status_ms(setting, entries)}
+        job = sedna.reconcile_ms(setting, setting.size(trainers))
+        return {FILL: fill[lists.CPU], STATUS: status_ms(setting, entries), JOB: job}
 
-    table.measure({FEW: partial(measure, 1, few), MANY: partial(measure, 5, many)}, setting.rounds)
+    table.measure({FEW: partial(measure, 1, few, 200), MANY: partial(measure, 5, many, 1000)}, setting.rounds)
     return table
 
 

@@ -1,23 +1,26 @@
-"""What the Sedna manager needs to get federated jobs running, and to replace a deleted worker."""
+"""What the Sedna manager needs to get federated jobs running, to replace a deleted worker, and for a large job."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
 import urllib3
-from cluster import samples
+from cluster import Cluster, samples
+from large_job import pod_status
 from process import Process
 from report import Figures, Table
 from setting import Setting
 
-from informers import Event
+from informers import Event, ObjectKey
 from pysedna.sedna.api import crds
 from pysedna.testing import running_manager
 from pysedna.testing.cluster.controllers import setup_nodes
 from pysedna.testing.control_plane.ports import free_ports
 
-SEDNA, NODE, WORKERS = "sedna.io/v1alpha1", "node-1", 5
+SEDNA, NODE, WORKERS, CHANGES = "sedna.io/v1alpha1", "node-1", 5, 6
 JOB = (SEDNA, "FederatedLearningJob")
 REQUESTS, RECONCILES = "requests per job", "reconciles per job"
 
@@ -44,27 +47,17 @@ def jobs(setting: Setting) -> Table:
 
 def measure(setting: Setting, count: int, *, at_once: bool) -> Figures:
     """Start a manager for a new namespace, and create the jobs."""
-    cluster, address = setting.cluster, f"127.0.0.1:{free_ports(1)[0]}"
+    cluster, running = setting.cluster, set[str]()
     namespace = cluster.new_namespace()
-    options = ("--controllers", JOB[1].lower(), "--namespace", namespace, "--http", address, "--no-leader-elect")
-    command = setting.programs.ours.command("-m", "pysedna", "manager", *options)
-    running: set[str] = set()
-
-    def create(kind: str, name: str, spec: dict[str, Any]) -> None:
-        cluster.client.resource(SEDNA, kind).create({"metadata": {"name": name, "namespace": namespace}, "spec": spec})
 
     def observe(event: Event) -> None:
         if event.object.get("status", {}).get("active") == WORKERS:
             running.add(event.object.name)
 
-    create("Model", "model", {"url": "/models/model.pb", "format": "pb"})
-    create("Dataset", "data", {"url": "/data/data.csv", "format": "csv", "nodeName": NODE})
-    with cluster.watching(JOB, namespace, observe), Process(command, cluster.kubeconfig) as manager:
-        manager.wait_until(partial(is_ready, address), "the manager was ready")
-        manager.wait_until_idle()
+    with cluster.watching(JOB, namespace, observe), _manager(setting, namespace) as (manager, address):
         before, cpu = counters(address), manager.cpu()
         for number in range(count):
-            create(JOB[1], f"job-{number}", _spec())
+            _create(cluster, namespace, JOB[1], f"job-{number}", _spec(WORKERS - 1))
             if not at_once:
                 manager.wait_until(partial(running.__contains__, f"job-{number}"), "the job was running")
         manager.wait_until(lambda: len(running) == count, "all jobs were running")
@@ -76,11 +69,60 @@ def measure(setting: Setting, count: int, *, at_once: bool) -> Figures:
         return figures | {"repair p50, ms": cluster.repair_ms([*one_per_job.values()][:10])}
 
 
-def _spec() -> dict[str, Any]:
+def reconcile_ms(setting: Setting, trainers: int) -> float:
+    """Return the CPU milliseconds of a reconcile that follows a change of one pod of a running job."""
+    cluster = setting.cluster
+    cluster.install_crds(crds())
+    namespace, pods = cluster.new_namespace(), cluster.client.resource("v1", "Pod")
+
+    def keys() -> list[ObjectKey]:
+        return [pod.key for pod in pods.iterate(namespace=namespace, metadata_only=True)]
+
+    def report(key: ObjectKey, message: str) -> None:
+        pods.patch(key, {"status": pod_status("Running") | {"message": message}}, subresource="status")
+
+    def active() -> object:
+        return cluster.client.resource(*JOB).get(f"{namespace}/job").get("status", {}).get("active")
+
+    def work_after(change: int) -> tuple[float, float]:
+        reconciles = counters(address)[RECONCILES]
+        report(workers[0], f"change {change}")
+        manager.wait_until(lambda: counters(address)[RECONCILES] > reconciles, "it had handled the change")
+        manager.wait_until_idle()
+        return manager.cpu(), counters(address)[RECONCILES]
+
+    with _manager(setting, namespace) as (manager, address):
+        _create(cluster, namespace, JOB[1], "job", _spec(trainers))
+        manager.wait_until(lambda: len(keys()) > trainers, "it had created all workers")
+        for key in (workers := keys()):
+            report(key, "")
+        manager.wait_until(lambda: active() == len(workers), "all workers were active")
+        _, first, *_, last = map(work_after, range(2 + CHANGES))
+    return 1000 * (last[0] - first[0]) / (last[1] - first[1])
+
+
+@contextmanager
+def _manager(setting: Setting, namespace: str) -> Iterator[tuple[Process, str]]:
+    """Run a manager for a namespace that has a Model and a Dataset, and yield it with the address of its metrics."""
+    cluster, address = setting.cluster, f"127.0.0.1:{free_ports(1)[0]}"
+    options = ("--controllers", JOB[1].lower(), "--namespace", namespace, "--http", address, "--no-leader-elect")
+    _create(cluster, namespace, "Model", "model", {"url": "/models/model.pb", "format": "pb"})
+    _create(cluster, namespace, "Dataset", "data", {"url": "/data/data.csv", "format": "csv", "nodeName": NODE})
+    with Process(setting.programs.ours.command("-m", "pysedna", "manager", *options), cluster.kubeconfig) as manager:
+        manager.wait_until(partial(is_ready, address), "the manager was ready")
+        manager.wait_until_idle()
+        yield manager, address
+
+
+def _create(cluster: Cluster, namespace: str, kind: str, name: str, spec: dict[str, Any]) -> None:
+    cluster.client.resource(SEDNA, kind).create({"metadata": {"name": name, "namespace": namespace}, "spec": spec})
+
+
+def _spec(trainers: int) -> dict[str, Any]:
     template = {"spec": {"nodeName": NODE, "containers": [{"name": "worker", "image": "worker:1"}]}}
     return {
         "aggregationWorker": {"model": {"name": "model"}, "template": template},
-        "trainingWorkers": [{"dataset": {"name": "data"}, "template": template}] * (WORKERS - 1),
+        "trainingWorkers": [{"dataset": {"name": "data"}, "template": template}] * trainers,
     }
 
 
