@@ -148,9 +148,10 @@ class Processor:
 
     def call(self, key: ObjectKey, attempt: Attempt) -> Result | Exception | None:
         """Call the handler, and return what it has returned or raised."""
+        owner = self._caches[0].peek(key)
         token = on_unsynced_read.set(self._require_sync)
         try:
-            with DecodedFields():
+            with DecodedFields("" if owner is None else owner.uid):
                 result: object = self._handler(key, attempt)
                 if result is not None and inspect.isawaitable(result):
                     result = self._run_coroutine(result, attempt)

@@ -1,4 +1,4 @@
-"""A reflector rests only beside a busy watch in a loaded process, and never makes a caller wait for its cache."""
+"""A reflector rests only if many events would wait anyway, and never makes a caller wait for its cache."""
 
 import math
 import threading
@@ -9,6 +9,8 @@ from informers import ReflectorConfig, SharedInformer
 from informers.cache.batching import PERIOD, Batching
 from informers.testing import FakeListWatch
 from tests.support.waiting import TIMEOUT
+
+CAUGHT_UP = {"has_backlog": False, "is_behind": False}
 
 
 class Simulation:
@@ -22,13 +24,13 @@ class Simulation:
         self.now += seconds
         self.cpu += self.cores * seconds
 
-    def stream(self, rate, seconds=10, has_backlog=False):
+    def stream(self, rate, seconds=10, has_backlog=False, is_behind=False):
         """Read events that arrive at a fixed rate, and return the share of the time that was spent resting."""
         began, read, rested = self.now, 0, 0.0
         while self.now < began + seconds:
             self.advance(max(0.0, began + (read + 1) / rate - self.now))
             arrived = math.floor((self.now - began) * rate + 1e-6)
-            rest = self.batching.rest(self.now, arrived - read, has_backlog=has_backlog)
+            rest = self.batching.rest(self.now, arrived - read, has_backlog=has_backlog, is_behind=is_behind)
             assert 0 <= rest <= PERIOD
             self.advance(rest and rest + 0.0001)  # a thread wakes up a little late
             read, rested = arrived, rested + rest
@@ -38,23 +40,24 @@ class Simulation:
         """Read events of which each batch causes the next, and return by which factor the rests have slowed them."""
         began = self.now
         for _ in range(steps):
-            self.advance(max(step, self.batching.rest(self.now, events_per_step, has_backlog=False)))
+            self.advance(max(step, self.batching.rest(self.now, events_per_step, **CAUGHT_UP)))
         return (self.now - began) / (steps * step)
 
 
 @pytest.mark.parametrize(
-    ("rate", "cores", "has_backlog", "rests"),
+    ("rate", "cores", "state", "rests"),
     [
-        pytest.param(1, 1.0, False, False, id="a quiet watch in a loaded process"),
-        pytest.param(45, 1.0, False, False, id="almost busy"),
-        pytest.param(200, 0.15, False, False, id="a busy watch in an idle process"),
-        pytest.param(5000, 1.0, True, False, id="a watch that is behind"),
-        pytest.param(100, 0.25, False, True, id="busy and loaded"),
-        pytest.param(5000, 1.0, False, True, id="very busy"),
+        pytest.param(1, 1.0, {"is_behind": True}, False, id="a quiet watch"),
+        pytest.param(45, 1.0, {"is_behind": True}, False, id="almost busy"),
+        pytest.param(200, 0.6, {}, False, id="a process that keeps up"),
+        pytest.param(200, 0.05, {"is_behind": True}, False, id="workers that only wait"),
+        pytest.param(5000, 1.0, {"has_backlog": True}, False, id="unread events"),
+        pytest.param(100, 0.2, {"is_behind": True}, True, id="queues that are behind"),
+        pytest.param(5000, 0.8, {}, True, id="a saturated process"),
     ],
 )
-def test_a_reflector_rests_only_if_its_watch_is_busy_and_the_process_is_loaded(rate, cores, has_backlog, rests):
-    share = Simulation(cores).stream(rate, has_backlog=has_backlog)
+def test_a_reflector_rests_only_if_its_watch_is_busy_and_the_events_would_wait_anyway(rate, cores, state, rests):
+    share = Simulation(cores).stream(rate, **state)
     assert share > 0.9 if rests else share == 0
 
 
@@ -78,17 +81,17 @@ def test_the_rests_of_all_reflectors_end_together():
     ends = set()
     for start in (0.001, 0.02, 0.04):
         batching = Batching(iter([0.0, 1.0]).__next__)
-        batching.rest(start - 0.1, 20, has_backlog=False)
-        ends.add(round(start + batching.rest(start, 20, has_backlog=False), 6))
+        batching.rest(start - 0.1, 20, **CAUGHT_UP)
+        ends.add(round(start + batching.rest(start, 20, **CAUGHT_UP), 6))
     assert ends == {PERIOD}
 
 
 def test_a_rest_that_a_caller_has_cut_short_is_not_in_vain():
     batching = Batching(iter([0.0, 1.0]).__next__)
-    batching.rest(0.0, 20, has_backlog=False)
-    assert batching.rest(0.1, 20, has_backlog=False)
+    batching.rest(0.0, 20, **CAUGHT_UP)
+    assert batching.rest(0.1, 20, **CAUGHT_UP)
     batching.on_cut_short()
-    assert batching.rest(0.14, 1, has_backlog=False)
+    assert batching.rest(0.14, 1, **CAUGHT_UP)
 
 
 @pytest.fixture
@@ -96,7 +99,7 @@ def rests(monkeypatch):
     """Makes every rest last an hour. The semaphore counts the rests that have begun."""
     begun = threading.Semaphore(0)
 
-    def rest(self, now, events, *, has_backlog):
+    def rest(self, now, events, **state):
         begun.release()
         return 3600.0
 

@@ -284,10 +284,10 @@ def test_no_kind_gets_more_than_half_of_a_clients_budget():
     assert first > 40
 
 
-def uncached(count, size=0):
+def uncached(count, size=0, **metadata):
     """Return objects of which no `FieldCache` keeps anything."""
     source = ObjectSource(cache=FieldCache(0))
-    manifests = ({"metadata": {"name": f"n{n}"}, "data": {"text": "x" * size}} for n in range(count))
+    manifests = ({"metadata": {"name": f"n{n}", **metadata}, "data": {"text": "x" * size}} for n in range(count))
     return [Object.from_dict(manifest, source=source) for manifest in manifests]
 
 
@@ -300,9 +300,11 @@ def test_a_block_decodes_each_field_once_and_frees_it_at_its_end():
     assert inherited.run(kept_in_each_pass, objects, read) == [0, 0]
 
 
-def test_a_block_does_not_hold_a_large_cache_that_it_reads_once():
-    with DecodedFields():
-        assert kept_in_each_pass(uncached(100, size=1 << 20), operator.itemgetter("data")) == [7, 100]
+@pytest.mark.parametrize(("owner", "held"), [("uid-1", 20), ("uid-2", 3), ("", 3)])
+def test_a_block_holds_all_children_of_its_owner_but_only_a_part_of_a_large_cache(owner, held):
+    objects = uncached(20, size=1 << 20, ownerReferences=[{"uid": "uid-1"}])
+    with DecodedFields(owner):
+        assert kept_in_each_pass(objects, operator.itemgetter("data")) == [held, held]
 
 
 def test_an_object_larger_than_the_whole_cache_is_still_readable():
