@@ -29,23 +29,30 @@ def cells(text):
 MEASURED = {
     (row, column): figure for _, row, column, figure in cells((ROOT / "docs/internals/benchmarks.md").read_text())
 }
+CLIENT_GO = ("client-go", "client-go, no WatchList", "client-go, no managedFields")
+
+
+def measured(row, column):
+    if column == "client-go at its best":
+        return min((MEASURED[row, each] for each in CLIENT_GO), key=float)
+    return MEASURED[row, column]
 
 
 def test_each_figure_in_the_readme_is_the_measured_one():
     shown = {(SOURCES[table, row], COLUMNS.get(column, column)): figure for table, row, column, figure in cells(SPEED)}
     assert {row for row, _ in shown} == set(SOURCES.values())
-    assert shown == {cell: MEASURED[cell] for cell in shown}
+    assert shown == {cell: measured(*cell) for cell in shown}
 
 
 def test_the_words_of_the_readme_agree_with_the_figures():
-    def ratio(library):
-        return float(MEASURED["CPU per object, ms", library]) / float(
-            MEASURED["CPU per object, ms", "controller-runtime"]
-        )
+    def ratio(library, base="controller-runtime"):
+        return float(MEASURED["CPU per object, ms", library]) / float(MEASURED["CPU per object, ms", base])
 
     prose = re.sub(r"^\|.*|\]\(.*?\)", "", SPEED, flags=re.MULTILINE)
     assert not re.search(r"\d", prose), "a figure belongs in a table, where it is compared"
-    assert "about level" in prose
-    assert 0.75 < ratio("pysedna, informers") < 1.25
+    assert "less CPU time than controller-runtime" in prose
+    assert ratio("pysedna, informers") < 0.9
+    assert "about level with plain client-go" in prose
+    assert 0.75 < ratio("pysedna, informers", "client-go") < 1.25
     assert "about twice" in prose
     assert round(ratio("pysedna")) == 2
