@@ -22,13 +22,14 @@ from setting import Setting
 
 from informers import Event
 
-QUIET, BUSY = "quiet watch, ms", "busy watch, ms"
+QUIET, BUSY, CHANGES = "quiet watch, ms", "busy watch, ms", "changes per second"
 RATE, EDITS, OTHERS = 200, 50, 100
 
 ABOUT = """
 The operators from the table "Operators" run while the spec of one Page is edited {edits} times. A figure is the median
 time from sending an edit until a watch shows the new status. In the second column, the annotations of {others} other
-Pages change {rate} times per second meanwhile, and each change causes a reconcile that has nothing to write.
+Pages change {rate} times per second meanwhile, and each change causes a reconcile that has nothing to write. The last
+column is the rate that the benchmark has reached.
 """
 
 
@@ -42,7 +43,7 @@ def compare(setting: Setting) -> Table:
 
 
 def measure(setting: Setting, row: str) -> Figures:
-    """Edit a Page of a running operator, first alone and then beside changes of the other Pages."""
+    """Time the reaction to edits of one Page: first with no other activity, and then while other Pages change."""
     cluster = setting.cluster
     namespace, pages = cluster.new_namespace(), cluster.client.resource(*PAGE)
     operators.create_pages(cluster, namespace, OTHERS)
@@ -72,12 +73,15 @@ def measure(setting: Setting, row: str) -> Figures:
         operator.wait_until_idle()
         published.get(timeout=TIMEOUT)
         quiet = median_ms()
-        with _changing_others(cluster, namespace):
-            return {QUIET: quiet, BUSY: median_ms()}
+        with _changing_others(cluster, namespace) as changes:
+            began, busy = time.monotonic(), median_ms()
+            return {QUIET: quiet, BUSY: busy, CHANGES: len(changes) / (time.monotonic() - began)}
 
 
 @contextmanager
-def _changing_others(cluster: Cluster, namespace: str) -> Iterator[None]:
+def _changing_others(cluster: Cluster, namespace: str) -> Iterator[list[int]]:
+    """Change the other Pages during the block. The yielded list gets an entry for each change."""
+    changes: list[int] = []
     pages, stop = cluster.client.resource(*PAGE), threading.Event()
 
     def change() -> None:
@@ -86,11 +90,12 @@ def _changing_others(cluster: Cluster, namespace: str) -> Iterator[None]:
             if stop.wait(began + number / RATE - time.monotonic()):
                 return
             pages.patch(f"{namespace}/page-{number % OTHERS:05}", {"metadata": {"annotations": {"n": str(number)}}})
+            changes.append(number)
 
     with ThreadPoolExecutor(1) as pool:
         changing = pool.submit(change)
         try:
-            yield
+            yield changes
         finally:
             stop.set()
     changing.result()

@@ -1,21 +1,25 @@
-"""Tells informers whether the work queues of the process are behind. A short delay of events then costs nothing."""
+"""Records whether the work queues of this process are behind, which means that items wait long for a worker.
+
+Informers read this state. While the queues are behind, an informer may delay its events briefly to save CPU time,
+because the items for these events would have to wait in a queue anyway.
+"""
 
 import math
 import time
 
-_LONG_WAIT = 0.25  # seconds; far more than informers delay events, so that the delay cannot cause such a wait
+_LONG_WAIT = 0.25  # seconds; much longer than the delay of an informer, so that this delay cannot cause a long wait
 _VALID_FOR = 0.1  # seconds
 
 _behind_until = -math.inf
 
 
 def record_wait(seconds: float) -> None:
-    """Note that a worker has finished an item that had been ready for this long before the worker took it."""
+    """Record how long an item has waited for a worker. A queue calls this function when the item is done."""
     global _behind_until
     if seconds >= _LONG_WAIT:
         _behind_until = time.monotonic() + _VALID_FOR
 
 
 def is_behind() -> bool:
-    """Return whether a worker has just finished an item that had waited long."""
+    """Return whether a queue has recorded a long wait within the last tenth of a second."""
     return time.monotonic() < _behind_until

@@ -1,14 +1,17 @@
-"""`Batching`: decides whether a reflector rests after it has read events from a watch. No I/O.
+"""`Batching`: decides whether a reflector pauses before it reads more events from a watch. No I/O.
 
-Most of the cost of a single event lies in system calls and in waking threads. During a rest, events gather in the
-socket, and then share that cost. A rest delays events, so a reflector rests only if both of these hold:
+Most of the CPU time for a single event goes into system calls and into waking threads. While the reflector pauses,
+events gather in the socket, and are then handled together for about the same cost. This pause is called a *rest*. A
+rest delays the events, so a reflector rests only if both of these conditions hold:
 
-- The watch is busy, so that a rest gathers several events.
-- The events would wait anyway: the process nearly fills a core, or it is at work and its queues are behind. A
-  controller that keeps up would react later, and would repeat writes that its cache does not show yet.
+- The watch is busy, so that several events arrive during a rest.
+- The events would have to wait anyway, because the process nearly fills a core or its work queues are behind. In a
+  controller that keeps up, a rest would delay reactions, and the controller would repeat writes that its cache does
+  not show yet.
 
-A watch can be busy only because each event causes the next one. A rest stalls such a chain, and gathers nothing. So
-after each rest in vain, the watch has to be busy for twice as many events before the next rest.
+A watch also looks busy if each event causes the next event, as in a series of edits and repairs. A rest only stalls
+such a chain. So after a rest in which few events have arrived, the reflector observes twice as many events as before,
+and only then decides again.
 """
 
 from __future__ import annotations
@@ -17,14 +20,15 @@ import math
 from collections.abc import Callable
 
 PERIOD = 0.05
-"""A rest ends at the next multiple of these seconds, so that the caches of a process advance together."""
+"""The longest rest, in seconds. Each rest ends when the clock reaches a multiple of this period. So all resting
+reflectors of a process wake up at the same moment, and their caches stay close to each other."""
 _BUSY = 50.0  # events per second
 _AT_WORK, _SATURATED = 0.1, 0.75  # cores
 _SAMPLE, _LARGEST_SAMPLE = 20, 1280  # the events over which the rate and the load are measured
 
 
 class Batching:
-    """Follows one reflector.
+    """Measures the event rate of one watch and the load of the process, and derives the rests from them.
 
     :param cpu_time: returns the CPU seconds that the process has used; called once for each sample of events
     """
@@ -54,7 +58,7 @@ class Batching:
         return PERIOD - now % PERIOD
 
     def on_cut_short(self) -> None:
-        """Note that the last rest has ended early, so that its few events say nothing about the watch."""
+        """Note that a caller has ended the last rest early. Few events after such a rest do not indicate a chain."""
         self._resting_since = None
 
     def _judge_rest(self, seconds: float, events: int) -> None:

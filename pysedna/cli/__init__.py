@@ -45,7 +45,7 @@ SECTIONS = {
 
 
 class _ImportedOnUse(UserDict[str, Any]):
-    """Holds the name of a module for each command, and returns the command that this module defines."""
+    """Maps the name of a command to the click command. A lookup imports the module that defines the command."""
 
     def __getitem__(self, name: str) -> Any:
         return import_module(f"pysedna.cli.{self.data[name]}").command

@@ -1,4 +1,4 @@
-"""The default way to connect to a member: with the kubeconfig in its Secret."""
+"""`from_secret`: the default `connect` function of `Manager.clusters`, which reads a kubeconfig from a Secret."""
 
 import base64
 

@@ -14,7 +14,7 @@ import msgspec
 import pytest
 from lightkube.models.core_v1 import ConfigMap, Secret
 
-from pysedna.controller import Context, Controller, CustomResource, Manager, Status, crd
+from pysedna.controller import Context, Controller, CustomResource, Manager, Status, Watch, crd
 from pysedna.controller.driver import Driver
 from pysedna.testing import FakeClient, reconcile_once
 from tests.support.waiting import TIMEOUT
@@ -78,10 +78,13 @@ def test_an_unchanged_object_with_two_children_needs_few_calls(caplog: pytest.Lo
 
 
 @pytest.mark.parametrize("is_async", [False, True])
-def test_a_reconcile_decodes_each_of_many_objects_once(is_async: bool) -> None:
-    config_map, same = ("v1", "ConfigMap"), list[bool]()
-    manifests = [{"metadata": {"name": f"n{n}", "namespace": "default"}, "data": {"n": "1"}} for n in range(300)]
-    client = FakeClient(*({"apiVersion": "v1", "kind": "ConfigMap", **manifest} for manifest in manifests))
+def test_a_reconcile_decodes_each_child_once_however_large_they_are_together(is_async: bool) -> None:
+    config_map, same, client = ("v1", "ConfigMap"), list[bool](), FakeClient()
+    owner = client.resource("v1", "Secret").create({"metadata": {"name": "owner", "namespace": "default"}})
+    reference = {"apiVersion": "v1", "kind": "Secret", "name": owner.name, "uid": owner.uid}
+    for number in range(100):
+        metadata = {"name": f"n{number}", "namespace": "default", "ownerReferences": [reference]}
+        client.resource(config_map).create({"metadata": metadata, "data": {"text": "x" * 200_000}})
 
     def read_twice(key: Any, context: Context) -> None:
         first, second = ([each["data"] for each in context.list(config_map)] for _ in range(2))
@@ -91,5 +94,6 @@ def test_a_reconcile_decodes_each_of_many_objects_once(is_async: bool) -> None:
         read_twice(key, context)
 
     function = read_on_the_loop if is_async else read_twice
-    reconcile_once(lambda manager: manager.controller("read", config_map, function), client, "default/n0")
-    assert same == [True] * 300
+    options = {"watches": [Watch(config_map, lambda obj: [])]}
+    reconcile_once(lambda manager: manager.controller("a", ("v1", "Secret"), function, **options), client, owner.key)
+    assert same == [True] * 100

@@ -1,6 +1,7 @@
 """A reflector rests only if many events would wait anyway, and never makes a caller wait for its cache."""
 
 import math
+import queue
 import threading
 
 import pytest
@@ -9,6 +10,7 @@ from informers import ReflectorConfig, SharedInformer
 from informers.cache.batching import PERIOD, Batching
 from informers.testing import FakeListWatch
 from tests.support.waiting import TIMEOUT
+from workqueue import lag
 
 CAUGHT_UP = {"has_backlog": False, "is_behind": False}
 
@@ -133,3 +135,18 @@ def test_the_config_turns_the_rests_off(rests):
         assert seen.acquire(timeout=TIMEOUT)
     assert informer.stop(TIMEOUT)
     assert not rests.acquire(blocking=False)
+
+
+@pytest.mark.parametrize("is_behind", [False, True])
+def test_the_reflector_asks_whether_the_work_queues_are_behind(monkeypatch, is_behind):
+    states = queue.SimpleQueue()
+    monkeypatch.setattr(Batching, "rest", lambda self, now, events, **state: states.put(state))
+    monkeypatch.setattr(lag, "_behind_until", math.inf if is_behind else -math.inf)
+    monkeypatch.setattr(lag, "_LONG_WAIT", math.inf)  # so that no queue of another test changes the state
+    source = FakeListWatch()
+    informer = SharedInformer(source)
+    informer.start()
+    informer.wait_for_sync(TIMEOUT)
+    source.add(config_map("a"))
+    assert states.get(timeout=TIMEOUT)["is_behind"] is is_behind
+    assert informer.stop(TIMEOUT)
