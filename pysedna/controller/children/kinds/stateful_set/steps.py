@@ -13,13 +13,12 @@
    reference on some claims. So if a StatefulSet has Retain, we remove that reference from its claims. We check the
    claims each time that the StatefulSet has changed, and again before we delete the StatefulSet.
 
-The other modules of this package plan the requests, and this module sends them. All state is in the cluster, and each
-step can be repeated after a crash.
+This module puts the steps in order. All state is in the cluster, and each step can be repeated after a crash.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -37,24 +36,22 @@ from informers import (
 from informers.kinds import POD
 from pysedna.controller.children.kinds.hooks import KindRules, OtherRequests, Postponed
 from pysedna.controller.children.kinds.stateful_set import claims, pods, replacing
+from pysedna.controller.children.kinds.stateful_set.claim_requests import ClaimRequests
 from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
+from pysedna.controller.children.kinds.stateful_set.pod_requests import PodRequests
+from pysedna.controller.children.kinds.stateful_set.records import ReplacementRecords
 from pysedna.controller.children.kinds.stateful_set.replacing import REVISION
 from pysedna.controller.children.model.desired import Desired
 from pysedna.controller.children.model.pause import is_paused
-from pysedna.controller.children.model.readiness import readiness
 from pysedna.controller.children.model.result import Outcome
 from pysedna.controller.children.model.stateful_sets import (
     STATEFUL_SET,
-    by_ordinal,
-    deletes_claims,
     ordinals,
-    pod_name,
-    templates,
 )
 from pysedna.controller.children.model.tracking import DIGEST, HELD_FOR, REPLACING, ChildId
 from pysedna.controller.children.model.unreadable import UnreadableRecord
 from pysedna.controller.children.requests.client import ChildClient
-from pysedna.controller.children.rules import changes, plan
+from pysedna.controller.children.rules import plan
 from pysedna.controller.children.rules.plan import Write
 from pysedna.controller.children.rules.replacement import Replacement
 from pysedna.controller.children.rules.retention import Retention, retention
@@ -67,7 +64,6 @@ from pysedna.controller.loop.watches import Owns
 _FIRST_POLL, _LONGEST_POLL = 1.0, 30.0  # seconds
 # How many interrupted replacements one reconcile cleans up. A user can list thousands in the owner's annotation.
 _CLEANUPS = 20
-_POD_OF_ANY_SET = "statefulset.kubernetes.io/pod-name"  # a label that the StatefulSet controller gives to each pod
 
 
 class StatefulSetRules(KindRules):
@@ -79,6 +75,8 @@ class StatefulSetRules(KindRules):
     def __init__(self, client: ChildClient) -> None:
         super().__init__(client)
         self._memory, self._dry_run = client.memory, client.owner.attempt.dry_run
+        self._claim_requests, self._pod_requests = ClaimRequests(client), PodRequests(client)
+        self._records = ReplacementRecords(client)
         # In a dry run, the following attribute holds the new StatefulSets that would replace the old StatefulSets.
         self._previewed: dict[ChildId, Json] = {}
 
@@ -130,7 +128,7 @@ class StatefulSetRules(KindRules):
         if write is None or stored is None or write.takes or child.read or is_paused(stored):
             return write
         if replacing.is_inheriting(stored):
-            disown = replacing.disown(self._owner.latest, child, stored, self._saved(child.id.key))
+            disown = replacing.disown(self._owner.latest, child, stored, self._records.saved(child.id.key))
             return replace(disown, last=not self._dry_run)  # a dry run also shows the writes of the next reconcile
         return write
 
@@ -152,25 +150,22 @@ class StatefulSetRules(KindRules):
         old = stored.to_dict()
         new = replacing.successor(self._owner.latest, child, old)
         self._client.check_creatable(child.kind, new)
-        self._check_no_claim_is_larger(child, stored)
+        self._claim_requests.check_none_is_larger(child, stored)
         if self._dry_run:  # a dry run does not wait, but shows what will happen once the replacement is safe
             self._previewed[child.id] = new
         else:
             self._wait_until_replaceable(child, stored, new["spec"])
-            self._detach_claims(stored)
-            self._forget_predecessor(stored)
+            self._claim_requests.detach(stored)
+            self._records.forget_predecessor(stored)
             revision = ChildId(REVISION.group, REVISION.kind, replacing.revision_key(stored.key))
             saving = replacing.saving(self._owner.latest, child, stored, new)
-            self._record(stored.key, is_replaced=True)
+            self._records.record(stored.key, is_replaced=True)
             self._client.send(REVISION, revision, saving)
-        for pod in self._pods(stored.key, LabelSelector.from_dict(old["spec"]["selector"])):
+        for pod in self._pod_requests.select(stored.key, LabelSelector.from_dict(old["spec"]["selector"])):
             self._client.change(pod, partial(pods.hold, self._owner.latest, stored))
 
     def before_creation(self, child: Desired, creation: Write) -> Write:
         """Return the write that creates the StatefulSet, with enough replicas for the pods that it will adopt.
-
-        During a replacement, we create the StatefulSet that `before_deletion` has saved in a ControllerRevision, and do
-        not use the current manifest.
 
         While the StatefulSet did not exist, the reconcile function could not read it. So values in the function's
         manifest, such as the replicas, may be guesses. The next reconcile applies the manifest again, and scales the
@@ -179,54 +174,43 @@ class StatefulSetRules(KindRules):
         claims.check_sizes(child)
         if child.id in self._previewed:
             return replace(creation, body=plan.with_version(self._previewed[child.id], plan.ONLY_IF_ABSENT))
-        body, name, has_moved = creation.body, child.id.key.name, False
-        if not (desired_spec := body.get("spec", {})).get("selector"):
+        if not creation.body.get("spec", {}).get("selector"):
             return creation  # the server will reject it
-        if saved := self._saved(child.id.key):
-            if self._dry_run:
-                raise ControllerError(f"{child.id} is in the middle of a replacement")
-            body = self._first_creatable(child, replacing.choices(self._owner.latest, body, saved))
-            desired_spec = saved.desired_spec
-            has_moved = ordinals(body["spec"]).start != ordinals(saved.predecessor["spec"]).start
-        spec = body["spec"]
-        candidates = self._pods(child.id.key, LabelSelector.from_dict(spec["selector"]))
-        for pod in candidates if child.owns.replace else ():
-            self._client.change(pod, partial(pods.hold_misfit, self._owner.latest, name, spec))
-        # To find out how many replicas the old StatefulSet had, count its orphaned pods. If the selector has changed,
-        # those pods do not match the new selector. So also list the pods of all StatefulSets in the namespace.
-        candidates += self._client.resource(POD).iterate(
-            namespace=child.id.key.namespace, label_selector=_POD_OF_ANY_SET, metadata_only=True
-        )
-        adopted = pods.replicas_to_adopt(name, spec, candidates)
-        # A StatefulSet deletes the pods beyond spec.replicas, so raise spec.replicas to cover all existing pods. Skip
-        # this if the user has changed ordinals.start. With a shifted range of ordinals, extra replicas would create
-        # pods that neither the old nor the new spec asks for.
-        if not has_moved and adopted > spec.get("replicas", 1) >= 0:
-            body = body | {"spec": spec | {"replicas": adopted}}
-        if self._dry_run:  # a dry run shows the StatefulSet as it will be after the next reconcile
-            return creation if "replicas" in spec else replace(creation, body=body)
-        if saved or adopted:
-            self._owner.check_alive()
-            body = replacing.retaining_claims(body, desired_spec) if child.owns.update else body
-        return replacing.inheriting(creation, body) if saved or body is not creation.body else creation
+        if self._dry_run:
+            return self._previewed_creation(child, creation)
+        if saved := self._records.saved(child.id.key):
+            return self._creation_of_successor(child, creation, saved)
+        return self._creation_for_orphans(child, creation)
 
-    def _saved(self, key: ObjectKey) -> replacing.Saved | None:
-        if not self._owner.engine.kinds[STATEFUL_SET].owns.replace:
-            return None
-        if key not in self._recorded():
-            replacing.check_readable(self._owner.obj, self._owner.engine.name)
-            return None
-        revision = get_live(self._client.resource(REVISION), replacing.revision_key(key))
-        return replacing.saved_in(revision, self._owner.latest)
+    def _previewed_creation(self, child: Desired, creation: Write) -> Write:
+        """Return the creation for a dry run, which shows the StatefulSet as it will be after the next reconcile."""
+        if self._records.saved(child.id.key):
+            raise ControllerError(f"{child.id} is in the middle of a replacement")
+        spec = creation.body["spec"]
+        adopted = self._pod_requests.prepare_adoption(child, spec)
+        return creation if "replicas" in spec else replace(creation, body=_with_replicas(creation.body, adopted))
 
-    def _recorded(self) -> set[ObjectKey]:
-        """Return the StatefulSets that are being replaced, according to an annotation that users can edit."""
-        owner, kinds = self._owner.obj, self._owner.engine.kinds
-        keys = replacing.recorded(owner, self._owner.engine.name) if STATEFUL_SET in kinds else set()
-        return {key for key in keys if kinds[STATEFUL_SET].trusts(key.namespace, owner=owner.key)}
+    def _creation_of_successor(self, child: Desired, creation: Write, saved: replacing.Saved) -> Write:
+        """Return the creation of the StatefulSet that `before_deletion` has saved, instead of the current manifest."""
+        body = self._first_creatable(child, replacing.choices(self._owner.latest, creation.body, saved))
+        adopted = self._pod_requests.prepare_adoption(child, body["spec"])
+        # If the user has changed ordinals.start, extra replicas would create pods that neither spec asks for.
+        if ordinals(body["spec"]).start == ordinals(saved.predecessor["spec"]).start:
+            body = _with_replicas(body, adopted)
+        return replacing.inheriting(creation, self._for_existing_pods(child, body, saved.desired_spec))
 
-    def _record(self, key: ObjectKey, *, is_replaced: bool) -> None:
-        self._owner.record(partial(replacing.recording, self._owner.engine.name, key, is_replaced))
+    def _creation_for_orphans(self, child: Desired, creation: Write) -> Write:
+        """Return the creation of a StatefulSet that replaces none, but may find pods, for example after a restore."""
+        spec = creation.body["spec"]
+        if not (adopted := self._pod_requests.prepare_adoption(child, spec)):
+            return creation
+        body = self._for_existing_pods(child, _with_replicas(creation.body, adopted), spec)
+        return creation if body is creation.body else replacing.inheriting(creation, body)
+
+    def _for_existing_pods(self, child: Desired, body: Json, desired_spec: Json) -> Json:
+        """Check that the owner still exists, and return `body` with a policy that keeps the existing claims."""
+        self._owner.check_alive()
+        return replacing.retaining_claims(body, desired_spec) if child.owns.update else body
 
     def _first_creatable(self, child: Desired, choices: list[Json]) -> Json:
         """Return the first of `choices` that passes admission, or else the last choice.
@@ -242,27 +226,18 @@ class StatefulSetRules(KindRules):
                     raise
         return choices[-1]
 
-    def _check_no_claim_is_larger(self, child: Desired, stored: Object) -> None:
-        """Raise if the replacement would lower the size in a claim template below the size of an existing claim."""
-        if ("spec", "volumeClaimTemplates") in changes.unchanged(child, stored):
-            return  # our claim templates are unchanged, so only admission control can have changed the stored sizes
-        for template, stored_template, existing in self._volumes(child, stored):
-            for claim in existing.values():
-                if claims.size(template) < min(claims.size(stored_template), claims.size(claim)):
-                    raise claims.shrinkage(claim, template)
-
     def _wait_until_replaceable(self, child: Desired, stored: Object, new_spec: Json) -> None:
         self._correct_status(stored)
         selector = LabelSelector.from_dict(stored.to_dict()["spec"]["selector"])
-        obstacle = replacing.obstacle(child, stored, new_spec, self._pods(stored.key, selector))
+        obstacle = replacing.obstacle(child, stored, new_spec, self._pod_requests.select(stored.key, selector))
         if not obstacle and (write := replacing.retain_claims(self._owner.engine.name, stored)):
             stored = self._client.send(child.kind, child.id, write) or stored
             obstacle = replacing.NOT_OBSERVED
         if obstacle:
-            self._enforce_retain(child, stored)
+            self._claim_requests.enforce_retain(child, stored)
             # An earlier attempt to replace the StatefulSet may have added our label and an owner reference to the pods.
             # Remove both, because it may take a long time until the replacement is safe.
-            self._release_pods(stored)
+            self._pod_requests.release(stored)
             self._poll(child)
             raise Postponed(f"it has to be replaced, but {obstacle}")
 
@@ -272,30 +247,6 @@ class StatefulSetRules(KindRules):
             patch = {"metadata": plan.preconditions(stored), "status": {"observedGeneration": None}}
             with suppress(ConflictError, NotFoundError):  # the StatefulSet has changed, so another reconcile follows
                 self._client.resource((stored.api_version, stored.kind)).patch(stored.key, patch, subresource="status")
-
-    def _detach_claims(self, stored: Object) -> None:
-        """Remove the owner references through which the claims would be deleted together with `stored` or its pods.
-
-        The StatefulSet controller also removes these references, but it might not have processed every claim yet.
-        """
-        spec, cause = stored.to_dict()["spec"], "its StatefulSet is about to be replaced"
-        for existing in self._claims(stored).values():
-            for ordinal, claim in existing.items():
-                pod = pod_name(stored.name, ordinal) if ordinal in ordinals(spec) else None
-                self._client.change(claim, partial(claims.release, stored, pod, cause))
-
-    def _forget_predecessor(self, stored: Object) -> None:
-        """Delete the ControllerRevision in which a replacement has saved the old and the new StatefulSet.
-
-        The revision can be deleted only if the StatefulSet exists. `stored` may come from a stale cache, so check with
-        the server. If the StatefulSet is gone or terminating, the revision is needed to create the new StatefulSet. In
-        that case, keep the revision and raise `Postponed`.
-        """
-        if (revision := get_live(self._client.resource(REVISION), replacing.revision_key(stored.key))) is not None:
-            live = get_live(self._client.resource((stored.api_version, stored.kind)), stored.key)
-            if live is None or live.deletion_timestamp is not None:
-                raise Postponed("it is being replaced")
-            self._client.change(revision, lambda current: plan.deletion(current, "its StatefulSet exists"))
 
     # After the StatefulSet has been written
 
@@ -314,10 +265,10 @@ class StatefulSetRules(KindRules):
         Return a description of what the StatefulSet still waits for, or "".
         """
         self._memory.followed_up.pop(child.id, None)
-        self._enforce_retain(child, stored)
+        self._claim_requests.enforce_retain(child, stored)
         self._correct_status(stored)
         waiting = self._finish_replacement(child, stored) if child.owns.replace else ""
-        is_done, resizing = self._resize_claims(child, stored) if child.owns.update else (True, "")
+        is_done, resizing = self._claim_requests.resize(child, stored) if child.owns.update else (True, "")
         if stored.annotations.get(DIGEST) == "" and not child.read:
             waiting = waiting or "it has been created for existing pods, and the next reconcile applies its manifest"
         if waiting or not is_done:
@@ -327,103 +278,17 @@ class StatefulSetRules(KindRules):
             self._memory.waiting_since.pop(child.id, None)
         return waiting or resizing
 
-    def _enforce_retain(self, child: Desired, stored: Object) -> None:
-        """Release the claims if `stored` has ``whenDeleted: Retain``, and the manifest does not ask for Delete."""
-        is_retained = not deletes_claims(child.manifest.get("spec", {}))
-        if child.owns.update and is_retained and replacing.may_have_switched_to_retain(stored):
-            self._release_claims(stored)
-
-    def _release_claims(self, stored: Object) -> None:
-        """Remove the owner reference to `stored`, a StatefulSet with ``whenDeleted: Retain``, from each claim.
-
-        When a user changes the policy from Delete to Retain, the StatefulSet controller removes that reference only
-        from the claims of existing pods. With ``OrderedReady``, the controller also stops at the first pod that is not
-        ready. The garbage collector would delete all other claims together with the StatefulSet.
-
-        We list all claims of the namespace, because the ordinals of the claims can have gaps, and the labels of a claim
-        can come from an earlier selector.
-        """
-        release = partial(claims.release, stored, None, "its StatefulSet has whenDeleted: Retain")
-        for claim in self._client.resource(CLAIM).iterate(namespace=stored.namespace, metadata_only=True):
-            self._client.change(claim, release)
-
     def _finish_replacement(self, child: Desired, stored: Object) -> str:
         """Clean up after a completed or cancelled replacement.
 
         Return a description of a pod that we still wait for, or "" if there is none.
         """
-        self._forget_predecessor(stored)
+        self._records.forget_predecessor(stored)
         self._client.change(stored, partial(replacing.restore_policy, child))
-        if waiting := self._release_pods(stored):
+        if waiting := self._pod_requests.release(stored):
             return waiting
-        self._record(stored.key, is_replaced=False)
-        return self._pod_in_the_way(stored.key, stored.to_dict()["spec"])
-
-    def _release_pods(self, stored: Object) -> str:
-        """Clean up the pods to which a replacement has added the label `HELD_FOR` and an owner reference.
-
-        A pod that `stored` has adopted loses that label and owner reference. A pod that `stored` cannot use is deleted.
-        Return a description of a pod that has the label even after this cleanup, or "" if there is none.
-        """
-        spec, waiting = stored.to_dict()["spec"], ""
-        for pod in self._pods(stored.key, f"{HELD_FOR}={stored.name}"):
-            left = self._client.change(pod, partial(pods.let_go, self._owner.latest, spec))
-            if left is not None and HELD_FOR in left.labels:
-                state = "is paused" if is_paused(left) else "has not been adopted yet"
-                state = "is terminating" if left.deletion_timestamp else state
-                waiting = waiting or f"the pod {pod.name} of its predecessor {state}"
-        return waiting
-
-    def _pod_in_the_way(self, key: ObjectKey, spec: Json) -> str:
-        """Describe an ownerless pod that the StatefulSet cannot use, or return "" if there is none.
-
-        Such a pod was orphaned by another client, not by our replacement, so we must not delete it.
-        """
-        resource = self._client.resource(POD)
-        listed = resource.iterate(namespace=key.namespace, metadata_only=True)
-        for ordinal, ownerless in by_ordinal(key.name, (pod for pod in listed if pod.controller is None)).items():
-            pod = get_live(resource, ownerless.key) if ordinal in ordinals(spec) else None
-            if pod is not None and pod.controller is None and (obstacle := pods.misfit(pod.to_dict(), spec)):
-                return f"it cannot adopt the pod {pod.name}, because {obstacle}: delete the pod, which keeps its claims"
-        return ""
-
-    def _resize_claims(self, child: Desired, stored: Object) -> tuple[bool, str]:
-        """Resize the claims.
-
-        Return two values: whether the claims of all replicas have the desired size, and a message for the Ready
-        condition that says what the resize is waiting for.
-        """
-        is_done, is_ready, waiting = True, readiness(stored).ready, ""
-        replicas, to_resize = ordinals(stored["spec"]), []
-        for template, stored_template, existing in () if child.read else self._volumes(child, stored):
-            # If no replica uses a claim, only its name suggests that it belongs to our StatefulSet. So do not resize
-            # the claim until a replica uses it.
-            in_use = [claim for ordinal, claim in existing.items() if ordinal in replicas]
-            claims.check_not_shrunk(self._owner.latest, template, in_use)
-            staying = [claim for claim in in_use if claim.deletion_timestamp is None]
-            if len(staying) < len(replicas):  # a missing claim will be created with the size in the stored template
-                is_done &= claims.size(template) <= claims.size(stored_template)
-            to_resize += [(template, claim) for claim in staying]
-        for template, listed in to_resize:
-            if (claim := self._resize(listed, template)) is None:
-                continue
-            if claims.size(claim) < claims.size(template):
-                is_done = False
-                if is_ready:  # if the StatefulSet is not ready, it is more useful to report why its pod does not start
-                    waiting = waiting or f"the {CLAIM.kind} {claim.name} has to be bound before it can grow"
-            elif pending := claims.pending_resize(claim, template):
-                is_done, waiting = False, waiting or pending
-        return is_done, waiting
-
-    def _resize(self, claim: Object, template: Json) -> Object | None:
-        try:
-            return self._client.change(claim, partial(claims.resize, self._owner.latest, template))
-        except ApiError as error:
-            if error.retriable:
-                raise
-            raise TemporaryError(
-                f"{CLAIM.kind} {claim.key} cannot grow to {claims.storage(template)}: {error}"
-            ) from error
+        self._records.record(stored.key, is_replaced=False)
+        return self._pod_requests.in_the_way(stored.key, stored.to_dict()["spec"])
 
     # Pruning
 
@@ -441,7 +306,7 @@ class StatefulSetRules(KindRules):
         # Do not wait if observedGeneration is missing, because the cluster may have no StatefulSet controller at all.
         if not self._dry_run and 0 < complete.get("status", {}).get("observedGeneration", 0) < complete.generation:
             raise TemporaryError(f"{ChildId.of(stored)} cannot be deleted yet, because {replacing.NOT_OBSERVED}")
-        self._release_claims(complete)
+        self._claim_requests.release(complete)
 
     # Cleaning up interrupted replacements, in which the new StatefulSet will never be created
 
@@ -450,7 +315,7 @@ class StatefulSetRules(KindRules):
 
         The pods are deleted only if the StatefulSet itself would have been pruned.
         """
-        undesired = sorted(self._recorded() - {outcome.id.key for outcome in outcomes})
+        undesired = sorted(self._records.recorded() - {outcome.id.key for outcome in outcomes})
         for key in undesired[:_CLEANUPS]:
             self._abandon(key, [Retention.PRUNE], "its StatefulSet is no longer desired")
         if len(undesired) > _CLEANUPS:
@@ -461,7 +326,7 @@ class StatefulSetRules(KindRules):
 
         These pods cannot have a reference to the owner, so the garbage collector will not delete them.
         """
-        for key in sorted(self._recorded()):
+        for key in sorted(self._records.recorded()):
             if self._owner.latest.can_be_referenced(key.namespace):
                 continue
             if is_cascade():
@@ -482,7 +347,7 @@ class StatefulSetRules(KindRules):
         if stored is not None and stored.deletion_timestamp is None:
             return  # the StatefulSet was not pruned, so its pods stay too
         try:
-            saved = self._saved(key)
+            saved = self._records.saved(key)
         except UnreadableRecord as error:  # only the saved StatefulSet shows whether its pods must be kept
             self._owner.warn("RecordUnreadable", f"kept the pods of StatefulSet {key}: {error}")
             return
@@ -492,39 +357,23 @@ class StatefulSetRules(KindRules):
             return
         # `key` comes from an annotation of the owner, and anyone with write access to the owner can change it. So `key`
         # does not prove that the pods are ours. Also require our ControllerRevision, or a pod's reference to the owner.
-        held = self._pods(key, f"{HELD_FOR}={key.name}")
+        held = self._pod_requests.select(key, f"{HELD_FOR}={key.name}")
         for pod in (pod for pod in held if saved or self._owner.latest.is_referenced_by(pod)):
             self._client.change(pod, partial(pods.abandon, cause))
         if saved and (revision := get_live(self._client.resource(REVISION), replacing.revision_key(key))):
             self._client.change(revision, lambda current: plan.deletion(current, cause))
-        self._record(key, is_replaced=False)
-
-    # Reading
-
-    def _volumes(self, child: Desired, stored: Object) -> Iterator[tuple[Json, Json, dict[int, Object]]]:
-        """Yield (desired template, stored template, claims by ordinal) for each claim template that stays."""
-        stored_templates, existing = templates(stored.to_dict()["spec"]), self._claims(stored)
-        for name, template in templates(child.manifest.get("spec", {})).items():
-            if name in stored_templates:
-                yield template, stored_templates[name], existing[name]
-
-    def _claims(self, stored: Object) -> dict[str, dict[int, Object]]:
-        """Return the existing claims by template and ordinal, including the claims that a scale-down has left behind.
-
-        The list request has no label selector, because the labels of a claim can come from an earlier selector.
-        """
-        names = templates(stored["spec"])
-        listed = self._client.resource(CLAIM).iterate(namespace=stored.namespace) if names else ()
-        similar = [claim for claim in listed if f"-{stored.name}-" in claim.name]
-        return {name: by_ordinal(f"{name}-{stored.name}", similar) for name in names}
-
-    def _pods(self, key: ObjectKey, selector: LabelSelector | str) -> list[Object]:
-        return [*self._client.resource(POD).iterate(namespace=key.namespace, label_selector=selector)]
+        self._records.record(key, is_replaced=False)
 
     def _poll(self, child: Desired) -> None:
         now = self._owner.attempt.clock.now()
         waited = now - self._memory.waiting_since.setdefault(child.id, now)
         self._owner.delays.append(min(max(waited / 2, _FIRST_POLL), _LONGEST_POLL))
+
+
+def _with_replicas(body: Json, adopted: int) -> Json:
+    """Return `body` with at least `adopted` replicas, because a StatefulSet deletes the pods beyond its replicas."""
+    spec = body["spec"]
+    return body | {"spec": spec | {"replicas": adopted}} if adopted > spec.get("replicas", 1) >= 0 else body
 
 
 def _state(child: Desired, stored: Object) -> str:
