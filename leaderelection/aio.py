@@ -15,7 +15,7 @@ import threading
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 
-from informers.support import checked
+from informers.support import call_on_thread, checked
 from leaderelection.caches import Cache
 from leaderelection.clock import WAKE_INTERVAL
 from leaderelection.config import Config
@@ -167,22 +167,10 @@ async def run_on_thread(
 ) -> None:
     """Call ``function(stop)`` on a new thread. If this call is cancelled, set `stop` and wait for the function."""
     import asyncio
-    from concurrent.futures import Future
 
-    stop, result = threading.Event(), Future[None]()
-
-    def run() -> None:
-        try:
-            function(stop)
-        except BaseException as error:  # noqa: BLE001 - raised again in the event loop
-            result.set_exception(error)
-        else:
-            result.set_result(None)
-
-    # Use a daemon thread. At exit, Python waits for the threads of `asyncio.to_thread`, so a program that has crashed
-    # would stay alive and keep renewing its lease.
-    threading.Thread(target=run, name=name, daemon=True).start()
-    ended, cancellation = asyncio.wrap_future(result), None
+    # A program that has crashed must end, and not stay alive with a thread that keeps renewing its lease.
+    stop = threading.Event()
+    ended, cancellation = asyncio.wrap_future(call_on_thread(lambda: function(stop), name)), None
     while not ended.done():
         try:
             await asyncio.wait([ended])

@@ -4,18 +4,18 @@ import contextlib
 import logging
 import secrets
 import tempfile
-import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from queue import SimpleQueue
-from typing import Literal, TypeVar, cast
+from typing import Literal, TypeVar
 
 from rich.console import Console
 
 from informers import Client, InformersError
 from informers.kinds import POD
+from informers.support import call_on_thread
 from pysedna.printable import TextFormatter
 from pysedna.sedna.api.crds import crds
 from pysedna.sedna.demo import learning, rollout
@@ -97,26 +97,16 @@ def _interruptibly(play: Callable[[], T], give_up: Callable[[], None]) -> T:
     releases it. If that happened inside the Kubernetes client, the client's lock would never be released. So the main
     thread only waits here and holds no locks.
     """
-    ends: SimpleQueue[tuple[T, None] | tuple[None, BaseException]] = SimpleQueue()
-
-    def run() -> None:
-        try:
-            ends.put((play(), None))
-        except BaseException as error:  # noqa: BLE001 - the main thread re-raises the error
-            ends.put((None, error))
-
-    thread = threading.Thread(target=run, name="demo-story")
-    thread.start()
+    ended: SimpleQueue[object] = SimpleQueue()
+    story = call_on_thread(play, "demo-story")
+    story.add_done_callback(ended.put)
     try:
-        result, error = ends.get()
+        ended.get()
     except KeyboardInterrupt:
         give_up()
-        ends.get()
+        ended.get()
         raise
-    thread.join()
-    if error is not None:
-        raise error
-    return cast(T, result)
+    return story.result()
 
 
 def _play(story: Story, replicas: Replicas, steps: Sequence[Step], view: View) -> list[Outcome]:
