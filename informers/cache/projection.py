@@ -4,14 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Callable, ItemsView, Iterator, KeysView, Mapping, ValuesView
 from contextlib import AbstractContextManager
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from informers.key import KeyLike, ObjectKey, as_key
 
+T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
 Guard = Callable[[str | None], AbstractContextManager[object]]
 """Is called before a read with the namespace that is read, or with None. Returns the lock to hold during the read."""
+
+
+class _Copy(dict[ObjectKey, T]):
+    """A dict whose lookups accept every form of a key, as those of a `Projection` do."""
+
+    def __getitem__(self, key: KeyLike) -> T:
+        return super().__getitem__(as_key(key))
+
+    def __contains__(self, key: object) -> bool:
+        return super().__contains__(as_key(key))
+
+    def get(self, key: KeyLike, default: Any = None) -> Any:
+        return super().get(as_key(key), default)
 
 
 class Projection(Mapping[ObjectKey, T_co]):
@@ -31,13 +45,13 @@ class Projection(Mapping[ObjectKey, T_co]):
         self._values, self._guard = values, guard
 
     def copy(self) -> dict[ObjectKey, T_co]:
-        """Return the current keys and values as a new dict."""
+        """Return the current keys and values as a new dict, in which lookups accept ``"namespace/name"`` too."""
         with self._guard(None):
-            return self._values.copy()
+            return _Copy(self._values)
 
     def keys(self) -> KeysView[ObjectKey]:
         """Return the current keys."""
-        return self.copy().keys()
+        return KeysView(self.copy())
 
     def values(self) -> ValuesView[T_co]:
         """Return the current values."""

@@ -59,6 +59,19 @@ def test_an_informer_counts_the_errors_of_a_projection(source, informers):
     assert (apps.copy(), informer.status().index_errors) == ({("ns", "b"): None}, {"projection 1": 1})
 
 
+@pytest.mark.parametrize(("key", "expected"), [("ns/a", "web"), (("ns", "a"), "web"), (pod("a"), "web"), ("a", None)])
+def test_a_copy_finds_the_same_keys_as_its_projection(source, informers, key, expected):
+    source.modify(pod("a", app="web"))
+    informer = informers(source)
+    apps = informer.add_projection(app)
+    informer.start()
+    informer.wait_for_sync(10)
+    for mapping in (apps, apps.copy()):
+        assert mapping.get(key) == expected
+        assert (key in mapping) == (key in apps.keys()) == (expected is not None)  # noqa: SIM118
+        assert expected is None or mapping[key] == expected
+
+
 def test_the_function_runs_once_for_each_version_also_across_a_relist(source, informers):
     informer, seen = informers(source), []
     names = informer.add_projection(lambda obj: seen.append(obj) or obj.name)
