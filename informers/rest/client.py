@@ -189,9 +189,9 @@ class Client:
         no token reaches the wrong server.
 
         When the official client loads a kubeconfig, it discards the namespace and the impersonation fields (``as`` and
-        so on). The requests of the new client therefore run with the permissions of the authenticated user. To
-        impersonate another user, use `from_kubeconfig` or pass `impersonate`. The official client also has its own
-        rules for the proxy variables, and sends tokens even to ``http://`` servers.
+        so on). So the new client has the same identity as `api_client`. To impersonate another user, use
+        `from_kubeconfig` or pass `impersonate`. The official client also has its own rules for the proxy variables, and
+        sends tokens even to ``http://`` servers.
 
         :param api_client: the ``ApiClient`` of ``kubernetes`` 26 or newer, ``kubernetes.aio`` or ``kubernetes_asyncio``
         :param options: see `from_kubeconfig`

@@ -47,7 +47,8 @@ class MemoryMeter:
         pods. The kubelet settings `kubeReserved` and `systemReserved` lower this limit.
 
         Memory that is reserved for huge pages is part of the node's capacity, but ordinary allocations cannot use it.
-        It is subtracted only from `memory.available`, because the kubelet has already subtracted it from the limit.
+        So it is subtracted from `memory.available`. The limit of kubepods stays as it is, because the kernel compares
+        this limit only with the memory that it charges to that cgroup.
 
         :raises QrmError: none of `pods` has a cgroup, so the kubepods cgroup cannot be located
         :raises OSError: a cgroup cannot be read

@@ -53,11 +53,11 @@ def test_available_memory_is_the_minimum_under_the_node_and_the_limit_of_all_pod
     [
         pytest.param(500, None, 100, 600, id="no limit"),
         pytest.param(500, 1000, 100, 600, id="the kubelet does not enforce allocatable"),
-        pytest.param(400, 450, 150, 450, id="the kubelet has already subtracted them from the limit"),
+        pytest.param(400, 450, 150, 450, id="the limit of kubepods is reached first"),
         pytest.param(700, None, 0, 600, id="never negative"),
     ],
 )
-def test_huge_pages_are_subtracted_once(
+def test_huge_pages_reduce_the_memory_of_the_node_but_not_the_limit_of_kubepods(
     tmp_path: Path, write: Callable[..., None], used: int, limit: int | None, available: int, capacity: int
 ) -> None:
     (tmp_path / "kubepods/pod1" / ID).mkdir(parents=True)
