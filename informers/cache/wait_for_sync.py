@@ -103,11 +103,6 @@ class ChangeSignal:
         self._condition = threading.Condition()
         self._waiters = 0
 
-    @property
-    def waiters(self) -> int:
-        """The number of waiting threads."""
-        return self._waiters
-
     def notify(self) -> None:
         """Make waiting threads check their predicates again. Call this after changing the state that they check."""
         # `_waiters` is read without the lock, so this method can miss a thread that is just starting to wait. That is

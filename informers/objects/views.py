@@ -133,8 +133,3 @@ class ListView(_View, list[Any]):
 
     # Do not define `__radd__`. If `items` is a plain list, ``items += view`` must extend that list, but Python would
     # call `__radd__` and create a new list.
-
-    def to_list(self) -> list[Any]:
-        """Return a plain deep copy that can be changed."""
-        copied: list[Any] = thaw(self)
-        return copied

@@ -3,7 +3,7 @@
 A *tick* is one simulated second, and has three phases. First the workers of all leaders act, then all electors run, and
 finally the leaders are counted. Within a phase, the candidates take turns in the order of their names, and paused
 candidates do nothing. A candidate that does not lead sees changes of the lease in every tick, as if it had a watch, but
-writes only once per retry period. Requests take no time unless you configure a delay with `set_store`.
+writes only once per retry period. Requests take no time.
 
 An attempt that falls due between two ticks normally waits for the next tick. The exception is a renewal that would then
 miss the renew deadline, which is possible with a fast clock. That renewal is sent on time, and logged at the next tick.
@@ -45,16 +45,15 @@ class SimConfig(Config):
 
 
 class _Store:
-    """The simulated lease, which starts without a holder. All versions are kept, so that reads can be late or stale."""
+    """The simulated lease, which starts without a holder. All versions are kept, so that reads can be late."""
 
     def __init__(self) -> None:
         self.records = [Record(version=Version("lease", "0"))]
         self._written_at = [0]
 
-    def read(self, until: int, stale: int) -> Record:
-        """Return the lease as it was at tick `until`, or as it was `stale` writes before that."""
-        count = bisect_right(self._written_at, until)
-        return self.records[max(count - 1 - stale, 0)]
+    def read(self, until: int) -> Record:
+        """Return the lease as it was at tick `until`."""
+        return self.records[max(bisect_right(self._written_at, until) - 1, 0)]
 
     def write(self, write: Write, now: int, *, cas: bool) -> Record | None:
         """Apply a write and return the stored lease.
@@ -69,17 +68,6 @@ class _Store:
 
 
 @dataclass
-class _Reply:
-    """The reply to a write."""
-
-    due: int
-    record: Record | None
-    """The lease as stored, or None if the write was rejected."""
-    retry: bool
-    """Whether the candidate should read the lease and write once more if the write was rejected."""
-
-
-@dataclass
 class _Candidate:
     core: ElectorCore
     cut: bool = False
@@ -89,13 +77,9 @@ class _Candidate:
     rate: Fraction = Fraction(1)
     reading: Fraction = Fraction(0)
     since: int = 0
-    delay: int = 0
-    lose_replies: bool = False
-    stale: int = 0
     next_attempt: float | None = None
     active_at: int | None = None
     """The last tick in which the candidate was neither paused nor cut off."""
-    reply: _Reply | None = None
     logged_term: int | None = None
     seen: Version | None = None
     seen_at: int = 0
@@ -193,7 +177,7 @@ class Simulation:
         """
         candidate = self._candidate(name)
         if not candidate.cut:
-            candidate.cut, candidate.reply = True, None
+            candidate.cut = True
             # Log the "cut off" event at the previous tick, which is the last tick in which the candidate was connected.
             # The log must stay in order, so never use a time before the log's latest event.
             self.log.append(SimEvent(name, max([self.now - 1, 0, *(entry.when for entry in self.log[-1:])]), "cut off"))
@@ -244,21 +228,6 @@ class Simulation:
         reading = Fraction(candidate.clock(self.now)) if self.now else Fraction(0)
         candidate.rate, candidate.reading, candidate.since = Fraction(rate), reading + offset, self.now
 
-    def set_store(self, name: str, *, delay: int = 0, lose_replies: bool = False, stale: int = 0) -> None:
-        """Change how the simulated API server, which stores the lease, answers a candidate.
-
-        :param name: one of the names with which the simulation was created
-        :param delay: the number of ticks until a reply arrives
-        :param lose_replies: if True, the replies to successful writes are lost. Replies to rejected writes still arrive
-        :param stale: makes the candidate's reads stale. A read returns the lease as it was this many writes ago
-        :raises ValueError: `delay` or `stale` is not an integer of at least 0
-        """
-        candidate = self._candidate(name)
-        for option, value in (("delay", delay), ("stale", stale)):
-            if type(value) is not int or value < 0:
-                raise ValueError(f"{option} must be an integer of at least 0, not {value!r}")
-        candidate.delay, candidate.lose_replies, candidate.stale = delay, lose_replies, stale
-
     def _candidate(self, name: str) -> _Candidate:
         if name not in self._candidates:
             raise ValueError(f"there is no candidate {name!r}, only {', '.join(self._candidates)}")
@@ -297,7 +266,7 @@ class Simulation:
         if candidate.cut or candidate.active_at != self.now - 1:
             return
         core, clock = candidate.core, candidate.clock(self.now)
-        while core.term is not None and candidate.reply is None:
+        while core.term is not None:
             due = candidate.next_attempt
             if due is None or not clock - candidate.rate < due < core.term.deadline <= clock:
                 break
@@ -330,10 +299,7 @@ class Simulation:
         candidate.active_at = self.now
         if core.term is None:
             core.campaign()
-        if candidate.reply is not None:
-            self._receive(candidate, candidate.reply, clock)
-        if candidate.reply is None:
-            self._attempt(candidate, clock)
+        self._attempt(candidate, clock)
         self._follow_leadership(candidate)
 
     def _attempt(self, candidate: _Candidate, clock: float) -> None:
@@ -352,7 +318,7 @@ class Simulation:
                 self._read(candidate, clock, may_write=due)
 
     def _read(self, candidate: _Candidate, clock: float, *, may_write: bool) -> None:
-        record = self._store.read(self.now - max(candidate.delay, self._snapshot_reads), candidate.stale)
+        record = self._store.read(self.now - self._snapshot_reads)
         if record.version != candidate.seen:
             candidate.seen, candidate.seen_at = record.version, self.now
         write = candidate.core.on_read(record, clock, self.now)
@@ -365,26 +331,18 @@ class Simulation:
         self._send(candidate, write, clock)
 
     def _send(self, candidate: _Candidate, write: Write, clock: float, *, retry: bool = False) -> None:
+        """Write the lease. With `retry`, a rejected write is followed by a read and at most one more write."""
         candidate.core.on_write(write, clock)
         stored = self._store.write(write, self.now, cas=self._cas)
         if stored is None:
             self.conflicts += 1
             self._log(candidate, "conflict", f"{self.holder} has written the lease")
-        elif not write.acquires:
-            self._log(candidate, "renews")
-        if stored is None or not candidate.lose_replies:
-            candidate.reply = _Reply(self.now + candidate.delay, stored, retry)
-            self._receive(candidate, candidate.reply, clock)
-
-    def _receive(self, candidate: _Candidate, reply: _Reply, clock: float) -> None:
-        """Process the reply to a write if it has arrived."""
-        if self.now < reply.due:
+            if retry:
+                self._read(candidate, clock, may_write=True)
             return
-        candidate.reply = None
-        if reply.record is not None:
-            candidate.core.on_write_response(reply.record, clock)
-        elif reply.retry:
-            self._read(candidate, clock, may_write=True)
+        if not write.acquires:
+            self._log(candidate, "renews")
+        candidate.core.on_write_response(stored, clock)
 
     def _follow_leadership(self, candidate: _Candidate) -> None:
         """Log an event if the candidate has started or stopped leading."""

@@ -82,10 +82,6 @@ class BpfObject:
             raise BpfError(error.errno or 0, f"pin links in {folder}: {error.strerror}") from None
         unpin_links(folder, keep=frozenset(self._links))
 
-    def program_fd(self, name: str) -> int:
-        """Return the file descriptor of a program, which is valid until `close`."""
-        return call("bpf_program__fd", self._programs()[name], attempt=f"find the program {name!r}")
-
     def ring_buffer(self, name: str) -> RingBuffer:
         """Return the reading end of a ring buffer, which is valid until `close`."""
         ring = RingBuffer(call("bpf_map__fd", self._map(name), attempt=f"find the ring buffer {name!r}"))

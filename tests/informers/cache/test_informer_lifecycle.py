@@ -149,7 +149,7 @@ def test_waiting_ends_when_the_informer_is_stopped(source, informers):
 
     waiting = threading.Thread(target=wait)
     waiting.start()
-    while not informer._changed.waiters:
+    while not informer._changed._waiters:
         time.sleep(0)
     informer.stop(10)
     waiting.join(10)

@@ -61,4 +61,4 @@ def test_thawed_data_is_plain_and_fresh():
     copy["wrapped"]["b"].clear()
     assert seen["a"]["b"] == [1, {"c": None}, []]
     assert type(seen.to_dict()["a"]) is dict
-    assert type(seen["a"]["b"].to_list()[1]) is dict
+    assert type(seen["a"]["b"].copy()[1]) is dict

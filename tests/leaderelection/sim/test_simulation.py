@@ -269,23 +269,6 @@ def test_without_optimistic_locking_all_candidates_win() -> None:
     assert (simulation.overlap, simulation.double_acts) == (2, 4)
 
 
-@pytest.mark.parametrize(
-    "store", [{"delay": 1}, {"delay": 4}, {"lose_replies": True}, {"stale": 1}, {"stale": 6}], ids=str
-)
-def test_a_bad_store_does_not_lead_to_two_leaders(store: dict[str, int]) -> None:
-    simulation = Simulation(SimConfig(), "c1", "c2")
-    for name in ("c1", "c2"):
-        simulation.set_store(name, **store)  # type: ignore[arg-type]
-    simulation.tick(40)
-    assert simulation.believed_leaders() == ["c1"]
-    simulation.partition("c1")
-    simulation.tick(60)
-    simulation.set_store("c2")  # a standby that never sees the latest version cannot replace it
-    simulation.tick(20)
-    assert simulation.believed_leaders() == ["c2"]
-    assert simulation.overlap == 0
-
-
 def test_the_worker_is_called_for_each_action_that_takes_effect() -> None:
     acts: list[tuple[str, int]] = []
     simulation = Simulation(SimConfig(), "c1", worker=lambda name, term: acts.append((name, term)))
@@ -307,7 +290,6 @@ def test_repeated_faults_have_no_effect(verb: str) -> None:
     [
         (lambda s: s.partition("c9"), "there is no candidate 'c9', only c1, c2"),
         (lambda s: s.set_clock("c1", rate=0), "must be above 0, not 0"),
-        (lambda s: s.set_store("c1", delay=-1), "delay must be an integer of at least 0, not -1"),
         (lambda s: s.tick(-1), "n must be at least 0, not -1"),
         (lambda s: SimConfig(lease_duration=0), "lease_duration must be an integer of at least 1, not 0"),
         (lambda s: Simulation(SimConfig(), "c1", "c1"), "unique"),

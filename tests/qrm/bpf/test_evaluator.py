@@ -87,7 +87,8 @@ class Kernel:
         """Run a program once, and return its result."""
         context = (ctypes.c_int64 * len(arguments))(*arguments)
         options = RunOptions(ctypes.sizeof(RunOptions), ctx_in=ctypes.addressof(context), ctx_size_in=8 * len(context))
-        assert library().bpf_prog_test_run_opts(self.programs.program_fd(program), ctypes.byref(options)) == 0
+        descriptor = library().bpf_program__fd(self.programs._programs()[program])
+        assert library().bpf_prog_test_run_opts(descriptor, ctypes.byref(options)) == 0
         return int(options.retval)
 
     def _make_up(self, slot: int, process: Process) -> int:
