@@ -1,4 +1,4 @@
-"""The upgrade steps of CHANGELOG.md. A step is taken only if the earlier commit needs it, so that it hides no fault."""
+"""The upgrade steps of UPGRADING.md. A step is taken only if the earlier commit needs it, so that it hides no fault."""
 
 import re
 import subprocess
