@@ -1,25 +1,28 @@
-"""Records whether the work queues of this process are behind, which means that items wait long for a worker.
+"""Records whether all work of this process is behind, which means that every item waits long for a worker.
 
-Informers read this state. While the queues are behind, an informer may delay its events briefly to save CPU time,
-because the items for these events would have to wait in a queue anyway.
+Informers read this state. While all work is behind, an informer may delay its events briefly to save CPU time, because
+the items for these events would have to wait in a queue anyway. A single item that is served promptly ends that state,
+so that a slow queue does not delay the controllers that keep up.
 """
 
 import math
 import time
 
 _LONG_WAIT = 0.25  # seconds; much longer than the delay of an informer, so that this delay cannot cause a long wait
-_VALID_FOR = 0.1  # seconds
+_RECENT = 0.2  # seconds
 
-_behind_until = -math.inf
+_long_wait_at = _short_wait_at = -math.inf
 
 
 def record_wait(seconds: float) -> None:
     """Record how long an item has waited for a worker. A queue calls this function when the item is done."""
-    global _behind_until
+    global _long_wait_at, _short_wait_at
     if seconds >= _LONG_WAIT:
-        _behind_until = time.monotonic() + _VALID_FOR
+        _long_wait_at = time.monotonic()
+    else:
+        _short_wait_at = time.monotonic()
 
 
 def is_behind() -> bool:
-    """Return whether a queue has recorded a long wait within the last tenth of a second."""
-    return time.monotonic() < _behind_until
+    """Return whether the queues have recently recorded long waits, and no short wait."""
+    return _short_wait_at < time.monotonic() - _RECENT < _long_wait_at

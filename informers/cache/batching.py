@@ -5,9 +5,9 @@ events gather in the socket, and are then handled together for about the same co
 rest delays the events, so a reflector rests only if both of these conditions hold:
 
 - The watch is busy, so that several events arrive during a rest.
-- The events would have to wait anyway, because the process nearly fills a core or its work queues are behind. In a
+- The events would have to wait anyway, because the process is at work and all its work queues are behind. In a
   controller that keeps up, a rest would delay reactions, and the controller would repeat writes that its cache does
-  not show yet.
+  not show yet. A high load alone is no reason to rest, because another thread may cause that load.
 
 A watch also looks busy if each event causes the next event, as in a series of edits and repairs. A rest only stalls
 such a chain. So after a rest in which few events have arrived, the reflector observes twice as many events as before,
@@ -23,7 +23,7 @@ PERIOD = 0.05
 """The longest rest, in seconds. Each rest ends when the clock reaches a multiple of this period. So all resting
 reflectors of a process wake up at the same moment, and their caches stay close to each other."""
 _BUSY = 50.0  # events per second
-_AT_WORK, _SATURATED = 0.1, 0.75  # cores
+_AT_WORK = 0.1  # cores; below this load, there is no CPU time worth saving
 _SAMPLE, _LARGEST_SAMPLE = 20, 1280  # the events over which the rate and the load are measured
 
 
@@ -44,14 +44,14 @@ class Batching:
         """Return the seconds to rest after a batch of events.
 
         :param has_backlog: more events are probably waiting already
-        :param is_behind: items wait long in a work queue of the process
+        :param is_behind: all items in the work queues of the process wait long
         """
         if self._resting_since is not None and not has_backlog:
             self._judge_rest(now - self._resting_since, events)
         self._events += events
         if self._events >= self._sample:
             self._judge_sample(now)
-        if has_backlog or self._cores < (_AT_WORK if is_behind else _SATURATED):
+        if has_backlog or not is_behind or self._cores < _AT_WORK:
             self._resting_since = None
             return 0.0
         self._resting_since = now

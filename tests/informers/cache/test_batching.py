@@ -7,12 +7,12 @@ import threading
 import pytest
 
 from informers import ReflectorConfig, SharedInformer
+from informers.cache import reflector
 from informers.cache.batching import PERIOD, Batching
 from informers.testing import FakeListWatch
 from tests.support.waiting import TIMEOUT
-from workqueue import lag
 
-CAUGHT_UP = {"has_backlog": False, "is_behind": False}
+BEHIND = {"has_backlog": False, "is_behind": True}
 
 
 class Simulation:
@@ -26,7 +26,7 @@ class Simulation:
         self.now += seconds
         self.cpu += self.cores * seconds
 
-    def stream(self, rate, seconds=10, has_backlog=False, is_behind=False):
+    def stream(self, rate, seconds=10, has_backlog=False, is_behind=True):
         """Read events that arrive at a fixed rate, and return the share of the time that was spent resting."""
         began, read, rested = self.now, 0, 0.0
         while self.now < began + seconds:
@@ -42,20 +42,20 @@ class Simulation:
         """Read events of which each batch causes the next, and return by which factor the rests have slowed them."""
         began = self.now
         for _ in range(steps):
-            self.advance(max(step, self.batching.rest(self.now, events_per_step, **CAUGHT_UP)))
+            self.advance(max(step, self.batching.rest(self.now, events_per_step, **BEHIND)))
         return (self.now - began) / (steps * step)
 
 
 @pytest.mark.parametrize(
     ("rate", "cores", "state", "rests"),
     [
-        pytest.param(1, 1.0, {"is_behind": True}, False, id="a quiet watch"),
-        pytest.param(45, 1.0, {"is_behind": True}, False, id="almost busy"),
-        pytest.param(200, 0.6, {}, False, id="a process that keeps up"),
-        pytest.param(200, 0.05, {"is_behind": True}, False, id="workers that only wait"),
+        pytest.param(1, 1.0, {}, False, id="a quiet watch"),
+        pytest.param(45, 1.0, {}, False, id="almost busy"),
+        pytest.param(5000, 1.0, {"is_behind": False}, False, id="a loaded process that keeps up"),
+        pytest.param(200, 0.05, {}, False, id="workers that only wait"),
         pytest.param(5000, 1.0, {"has_backlog": True}, False, id="unread events"),
-        pytest.param(100, 0.2, {"is_behind": True}, True, id="queues that are behind"),
-        pytest.param(5000, 0.8, {}, True, id="a saturated process"),
+        pytest.param(100, 0.2, {}, True, id="busy and behind"),
+        pytest.param(5000, 1.0, {}, True, id="very busy"),
     ],
 )
 def test_a_reflector_rests_only_if_its_watch_is_busy_and_the_events_would_wait_anyway(rate, cores, state, rests):
@@ -83,17 +83,17 @@ def test_the_rests_of_all_reflectors_end_together():
     ends = set()
     for start in (0.001, 0.02, 0.04):
         batching = Batching(iter([0.0, 1.0]).__next__)
-        batching.rest(start - 0.1, 20, **CAUGHT_UP)
-        ends.add(round(start + batching.rest(start, 20, **CAUGHT_UP), 6))
+        batching.rest(start - 0.1, 20, **BEHIND)
+        ends.add(round(start + batching.rest(start, 20, **BEHIND), 6))
     assert ends == {PERIOD}
 
 
 def test_a_rest_that_a_caller_has_cut_short_is_not_in_vain():
     batching = Batching(iter([0.0, 1.0]).__next__)
-    batching.rest(0.0, 20, **CAUGHT_UP)
-    assert batching.rest(0.1, 20, **CAUGHT_UP)
+    batching.rest(0.0, 20, **BEHIND)
+    assert batching.rest(0.1, 20, **BEHIND)
     batching.on_cut_short()
-    assert batching.rest(0.14, 1, **CAUGHT_UP)
+    assert batching.rest(0.14, 1, **BEHIND)
 
 
 @pytest.fixture
@@ -141,8 +141,7 @@ def test_the_config_turns_the_rests_off(rests):
 def test_the_reflector_asks_whether_the_work_queues_are_behind(monkeypatch, is_behind):
     states = queue.SimpleQueue()
     monkeypatch.setattr(Batching, "rest", lambda self, now, events, **state: states.put(state))
-    monkeypatch.setattr(lag, "_behind_until", math.inf if is_behind else -math.inf)
-    monkeypatch.setattr(lag, "_LONG_WAIT", math.inf)  # so that no queue of another test changes the state
+    monkeypatch.setattr(reflector, "is_behind", lambda: is_behind)
     source = FakeListWatch()
     informer = SharedInformer(source)
     informer.start()
