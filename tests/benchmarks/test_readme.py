@@ -13,8 +13,12 @@ SOURCES = {
     ("the leader's connection hangs for a minute", "time with two leaders, s"): "time with two leaders, s",
 }
 """For each table and row of the README, the row on the page of benchmarks."""
-COLUMNS = {"pysedna, projection": "pysedna, projection that keeps only five values"}
-SPEED = (ROOT / "README.md").read_text().partition("## Speed")[2].partition("\n## ")[0]
+COLUMNS = {
+    "pysedna, `Manager`": "pysedna",
+    "pysedna, plain cache": "pysedna",
+    "pysedna, projection": "pysedna, projection that keeps only five values",
+}
+SPEED = (ROOT / "README.md").read_text().partition("## Speed")[2].partition("\n## Pages")[0]
 
 
 def cells(text):
@@ -29,19 +33,12 @@ def cells(text):
 MEASURED = {
     (row, column): figure for _, row, column, figure in cells((ROOT / "docs/internals/benchmarks.md").read_text())
 }
-CLIENT_GO = ("client-go", "client-go, no WatchList", "client-go, no managedFields")
-
-
-def measured(row, column):
-    if column == "client-go at its best":
-        return min((MEASURED[row, each] for each in CLIENT_GO), key=float)
-    return MEASURED[row, column]
 
 
 def test_each_figure_in_the_readme_is_the_measured_one():
     shown = {(SOURCES[table, row], COLUMNS.get(column, column)): figure for table, row, column, figure in cells(SPEED)}
     assert {row for row, _ in shown} == set(SOURCES.values())
-    assert shown == {cell: measured(*cell) for cell in shown}
+    assert shown == {cell: MEASURED[cell] for cell in shown}
 
 
 def test_the_words_of_the_readme_agree_with_the_figures():
