@@ -65,14 +65,20 @@ class TemporaryError(ControllerError):
 
 
 class ClusterUnavailable(TemporaryError):
-    """A member cluster cannot be used, see `Context.cluster`. The message names the member and the reason."""
+    """A member cluster cannot be used, see `Context.cluster`. The message names the member and the reason.
+
+    This class is **provisional**.
+    """
 
     maybe_applied = False
     """Whether the error has interrupted a write to the member that may have taken effect."""
 
 
 class ClusterNotFound(ClusterUnavailable):
-    """The Secret of a member cluster does not exist, or lacks the label. A `finalize` need not wait for this member."""
+    """The Secret of a member cluster does not exist, or lacks the label. A `finalize` need not wait for this member.
+
+    This class is **provisional**.
+    """
 
 
 class OwnershipConflict(TemporaryError):
