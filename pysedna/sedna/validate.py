@@ -36,7 +36,9 @@ FieldErrors = Iterator[tuple[str, str]]
 # that some CEL validation rules were not checked. The other texts mean that the in-memory API server, which checks the
 # manifests, lacks a feature or a CEL library that a real API server has.
 _NOT_MISTAKES = (UNCHECKED.message, "by the embedded cluster", "need a real API server", "undeclared reference")
-_CUSTOM = re.compile(r"[^/]+\.[^/]+/[^/]+")  # the apiVersion of a custom resource has a dot in its group
+# The API versions in which an unknown kind is no mistake. The group of a custom resource has a dot in its name.
+# autoscaling/v1 is the only stable version of a built-in group that the in-memory API server lacks.
+_NOT_FULLY_KNOWN = re.compile(r"[^/]+\.[^/]+/[^/]+|autoscaling/v1")
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +100,7 @@ class Validator:
     def _is_of_another_project(self, obj: Any) -> bool:
         """Return whether `obj` has a kind whose rules are unknown, so that the object cannot be checked."""
         match obj:
-            case {"apiVersion": str(api_version), "kind": str(kind)} if kind and _CUSTOM.fullmatch(api_version):
+            case {"apiVersion": str(api_version), "kind": str(kind)} if kind and _NOT_FULLY_KNOWN.fullmatch(api_version):
                 group = api_version.partition("/")[0]
                 if group == GROUP or any((known.group, known.kind) == (group, kind) for known in self._known):
                     return False

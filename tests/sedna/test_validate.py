@@ -161,3 +161,10 @@ def test_the_command_names_the_file_and_fails() -> None:
 @pytest.mark.parametrize(("allowed", "code"), [("/data", 0), ("/models", 1), ("", 1)])
 def test_host_paths_are_checked_against_those_that_the_manager_allows(allowed: str, code: int) -> None:
     assert CliRunner().invoke(cli, ["validate", "--allowed-host-path", allowed, "-"], input=DATASET).exit_code == code
+
+
+def test_an_autoscaler_in_the_older_api_version_is_skipped_and_no_mistake() -> None:
+    manifest = "apiVersion: autoscaling/v1\nkind: HorizontalPodAutoscaler\nmetadata: {name: web}\n"
+    result = CliRunner().invoke(cli, ["validate", "-"], input=manifest)
+    assert result.exit_code == 0, result.output
+    assert "skipped 1 object of the unknown kind HorizontalPodAutoscaler in autoscaling/v1" in result.output
