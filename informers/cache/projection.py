@@ -45,7 +45,10 @@ class Projection(Mapping[ObjectKey, T_co]):
         self._values, self._guard = values, guard
 
     def copy(self) -> dict[ObjectKey, T_co]:
-        """Return the current keys and values as a new dict, in which lookups accept ``"namespace/name"`` too."""
+        """Return the current keys and values as a new dict.
+
+        Its keys are `ObjectKey` instances. ``[]``, ``get`` and ``in`` also accept ``"namespace/name"``.
+        """
         with self._guard(None):
             return _Copy(self._values)
 

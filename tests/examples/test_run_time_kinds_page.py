@@ -28,9 +28,9 @@ def kind():
     return "example.com/v1", f"Note{secrets.token_hex(4)}"
 
 
-def install(cluster, kind):
+def install(cluster, kind, scope="Namespaced"):
     names = {"kind": kind[1], "plural": f"{kind[1].lower()}s"}
-    spec = {"group": "example.com", "scope": "Namespaced", "names": names, "versions": [VERSION]}
+    spec = {"group": "example.com", "scope": scope, "names": names, "versions": [VERSION]}
     header = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}
     cluster.install_crds([{**header, "metadata": {"name": f"{names['plural']}.example.com"}, "spec": spec}])
 
@@ -45,12 +45,14 @@ def test_the_operator_follows_a_kind_while_its_crd_exists(cluster, kind, namespa
 
     caplog.set_level(logging.INFO)
     with running_manager(SHOWN["setup"], cluster.client, rbac=False) as manager:
+        install(cluster, (kind[0], f"Global{kind[1][4:]}"), scope="Cluster")  # must not disturb the counts
         install(cluster, kind)
         cluster.client.resource(kind).create({"metadata": {"name": "a", "namespace": namespace}})
         eventually(lambda: f"count {namespace}: has 1 objects" in caplog.text)
         assert {kind, ("v1", "Pod")} <= {*SHOWN["watchable_kinds"](cluster.client)}
         assert is_watched()
         uninstall(cluster, kind)
+        uninstall(cluster, (kind[0], f"Global{kind[1][4:]}"))
         eventually(lambda: not is_watched())
 
 
