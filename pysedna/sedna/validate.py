@@ -38,7 +38,7 @@ FieldErrors = Iterator[tuple[str, str]]
 _NOT_MISTAKES = (UNCHECKED.message, "by the embedded cluster", "need a real API server", "undeclared reference")
 # The API versions in which an unknown kind is no mistake. The group of a custom resource has a dot in its name.
 # autoscaling/v1 is the only stable version of a built-in group that the in-memory API server lacks.
-_NOT_FULLY_KNOWN = re.compile(r"[^/]+\.[^/]+/[^/]+|autoscaling/v1")
+_PARTLY_KNOWN = re.compile(r"[^/]+\.[^/]+/[^/]+|autoscaling/v1")
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +100,7 @@ class Validator:
     def _is_of_another_project(self, obj: Any) -> bool:
         """Return whether `obj` has a kind whose rules are unknown, so that the object cannot be checked."""
         match obj:
-            case {"apiVersion": str(api_version), "kind": str(kind)} if kind and _NOT_FULLY_KNOWN.fullmatch(api_version):
+            case {"apiVersion": str(api_version), "kind": str(kind)} if kind and _PARTLY_KNOWN.fullmatch(api_version):
                 group = api_version.partition("/")[0]
                 if group == GROUP or any((known.group, known.kind) == (group, kind) for known in self._known):
                     return False

@@ -1,4 +1,4 @@
-"""`ScoreAdjuster`: enforces the priorities on any kernel by setting the `oom_score_adj` of processes.
+"""`ScoreAdjuster`: enforces the priorities on an unpatched kernel by setting the `oom_score_adj` of processes.
 
 `qrm.oom.order` calculates the values. The native value of a process is the `oom_score_adj` that it would have without
 the agent. The victims are the containers with the lowest priority, which the kernel should kill next.

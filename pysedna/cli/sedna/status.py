@@ -39,8 +39,8 @@ def command(
 ) -> None:
     """Say why jobs do not run, and what to do.
 
-    The command reads the cluster directly, so you need only a kubeconfig and the permission to read jobs and pods. The
-    exit code is 0 if nothing is wrong, 1 otherwise.
+    The command reads the cluster directly, so you need only a kubeconfig and the permission to read jobs, pods and
+    ControllerRevisions. The exit code is 0 if nothing is wrong, 1 otherwise.
 
     The command checks Sedna's job kinds, the job kinds of installed plug-ins, and other kinds in the category `sedna`.
     """
