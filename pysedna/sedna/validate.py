@@ -221,7 +221,7 @@ def _controller_problems(obj: Json, kind: JobKind[Any]) -> FieldErrors:
         yield "spec", workers.message
         return
     problem = check_size(workers, ResolvedReferences()) or kind.check(job)
-    problem = problem or check(job, workloads_of(job, workers, kind.lifecycle.workload_kind))
+    problem = problem or check(job, workloads_of(job, workers, kind.lifecycle.workload_kind), kind.lifecycle.stages)
     if problem is not None:
         path, _, message = problem.message.partition(": ")
         yield (path, message) if path.startswith("metadata.") else ("spec", problem.message)

@@ -217,4 +217,5 @@ def children(
 def problem(kind: JobKind[Any], job: Job[Any], found: ResolvedReferences) -> Problem | None:
     """Why some workers of a job cannot be created."""
     planned = workloads(kind, job)
-    return kind.check(job) or check(job, planned) or combine(list(manifests(job, planned, found)[1].values()))
+    invalid = kind.check(job) or check(job, planned, kind.lifecycle.stages)
+    return invalid or combine(list(manifests(job, planned, found)[1].values()))

@@ -581,3 +581,17 @@ def test_without_a_knowledge_base_a_lifelong_job_says_what_to_install_and_keeps_
     assert "a-inference-0" in scene.pods()
     scene.restart_manager()
     scene.until(lambda: scene.rounds() == 2)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize(("other", "clashes"), [("evalSpec", False), ("deploySpec", True)])
+def test_only_workers_that_run_at_the_same_time_clash_over_a_port(
+    learning_scene: NewScene, kind: str, other: str, clashes: bool
+) -> None:
+    template = make.template(node="edge-0", containers=[make.container(ports=[{"containerPort": 6006}])])
+    scene = learning_scene(kind)
+    scene.references()
+    scene.create(**{name: make.spec_of(kind)[name] | {"template": template} for name in ("trainSpec", other)})
+    scene.samples(20)
+    scene.until(lambda: scene.reason() == "PortClash" or scene.rounds() == 1)
+    assert (scene.reason() == "PortClash") is clashes

@@ -129,18 +129,23 @@ def _hashed_part(worker: Worker, template: Mapping[str, Any]) -> dict[str, Any]:
     return {"template": template, "inputs": msgspec.to_builtins(worker.inputs), "shape": values or None}
 
 
-def check(job: Job[Any], workloads: Sequence[Workload]) -> Problem | None:
-    """Return why these workloads can never run, or None if no such problem is found."""
-    parallelism = workloads[: limits_of(job.spec).parallelism]
+def check(job: Job[Any], workloads: Sequence[Workload], stages: Sequence[str]) -> Problem | None:
+    """Return why these workloads can never run, or None if no such problem is found.
+
+    :param stages: the types of the workers that run one after the other, and so can use the same port of a node.
+    """
+    first = workloads[: limits_of(job.spec).parallelism]
+    simultaneous = [
+        [workload for workload in first if workload.worker.type == stage or workload.worker.type not in stages]
+        for stage in stages
+    ] or [first]
     services = [
         names.service_name(job.name, workload.worker.type) for workload in workloads if workload.worker.port is not None
     ]
     apps = [names.app_label(job.name, workload.worker.type) for workload in workloads if workload.kind == DEPLOYMENT]
     return (
         names.check_names(job.name, services=services, labels=[job.name, *apps])
-        or check_ports(
-            [PortUser(workload.name, workload.template["spec"], workload.worker.port) for workload in parallelism]
-        )
+        or next(filter(None, map(_check_ports, simultaneous)), None)
         or next(
             filter(
                 None, (check_autoscaling(workload.worker.type, workload.worker.autoscaling) for workload in workloads)
@@ -149,6 +154,10 @@ def check(job: Job[Any], workloads: Sequence[Workload]) -> Problem | None:
         )
         or next(filter(None, map(_check_restart_policy, workloads)), None)
     )
+
+
+def _check_ports(workloads: Sequence[Workload]) -> Problem | None:
+    return check_ports([PortUser(each.name, each.template["spec"], each.worker.port) for each in workloads])
 
 
 def _check_restart_policy(workload: Workload) -> Problem | None:

@@ -90,7 +90,8 @@ class Observer(Generic[S]):
         if isinstance(snapshot, Problem):
             return snapshot
         forbidden = check_access(job, workers, options.host_paths, options.reserved_accounts)
-        return replace(snapshot, spec_problem=forbidden or self._kind.check(job) or check(job, snapshot.workloads))
+        problem = forbidden or self._kind.check(job) or check(job, snapshot.workloads, self._lifecycle.stages)
+        return replace(snapshot, spec_problem=problem)
 
     def _with_past(self, job: Job[S], context: Context) -> Job[S]:
         """Fill in `Job.earlier_uids` and `Job.deployed`, which a restored job needs to keep its workers."""
