@@ -78,7 +78,8 @@ def command(**values: Any) -> None:
     """Reconcile each object with the code in CONTROLLER, and show what would change. Nothing is stored.
 
     CONTROLLER is a file or a module, as for `pysedna run`. You do not have to stop the deployed operator. You need the
-    same permissions as the operator, because each write is sent to the API server as a dry run.
+    same permissions as the operator, because each write is sent to the API server as a dry run. To preview a change of
+    a workload, you may also need to list pods and claims.
 
     Your functions are really executed. Writes through pysedna's clients become dry runs. Exec requests, proxy requests
     and writes with Client.raw are blocked. Lifespans (the operator's startup and cleanup code), other network
