@@ -134,7 +134,7 @@ def check(job: Job[Any], workloads: Sequence[Workload], stages: Sequence[str]) -
 
     :param stages: the types of the workers that run one after the other, and so can use the same port of a node.
     """
-    first = workloads[: limits_of(job.spec).parallelism]
+    first = list(workloads[: limits_of(job.spec).parallelism])
     simultaneous = [
         [workload for workload in first if workload.worker.type == stage or workload.worker.type not in stages]
         for stage in stages
