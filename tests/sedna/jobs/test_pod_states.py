@@ -8,7 +8,7 @@ import pytest
 
 from informers import Object
 from informers.objects.pod_problems import failure_message
-from pysedna.sedna.jobs.children.pod_state import PodState, pod_problem, pod_state
+from pysedna.sedna.jobs.children.pod_state import PodState, is_cut_off, pod_problem, pod_state
 from pysedna.sedna.jobs.children.problems import Problem
 
 
@@ -50,3 +50,22 @@ def test_an_unschedulable_pod_and_an_init_container_that_cannot_start_are_report
 
 def test_a_failure_without_a_message_still_names_the_pod() -> None:
     assert failure_message(pod(status={"phase": "Failed"})) == "pod p failed"
+
+
+@pytest.mark.parametrize(
+    ("gates", "statuses", "cut_off"),
+    [
+        ([], {"Ready": "False", "ContainersReady": "True"}, True),
+        ([], {"Ready": "False", "ContainersReady": "False"}, False),
+        ([], {"Ready": "True", "ContainersReady": "True"}, False),
+        (["gate"], {"Ready": "False", "ContainersReady": "True", "gate": "True"}, True),
+        (["gate"], {"Ready": "False", "ContainersReady": "True", "gate": "False"}, False),
+        (["gate"], {"Ready": "False", "ContainersReady": "True"}, False),
+    ],
+)
+def test_a_pod_is_cut_off_if_its_kubelet_would_report_it_as_ready(
+    gates: list[str], statuses: dict[str, str], cut_off: bool
+) -> None:
+    spec = {"readinessGates": [{"conditionType": gate} for gate in gates]}
+    status = {"conditions": [{"type": type, "status": status} for type, status in statuses.items()]}
+    assert is_cut_off(pod(spec=spec, status=status)) is cut_off
