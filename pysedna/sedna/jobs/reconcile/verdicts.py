@@ -22,6 +22,7 @@ _PERMANENT = frozenset(
         problems.CREDENTIAL_CLASH,
         problems.DATASET_INVALID,
         problems.HOST_PATH_FORBIDDEN,
+        problems.INPUTS_CHANGED,
         problems.INVALID_ANNOTATION,
         problems.INVALID_NAME,
         problems.INVALID_SPEC,
