@@ -100,7 +100,7 @@ def test_the_place_of_a_pending_item(play: Play) -> None:
     assert runtime.got == ["a", "a", "b"]
 
 
-def test_the_place_of_a_waiting_item_that_is_added(play: Play) -> None:
+def test_the_position_of_a_waiting_item_after_add(play: Play) -> None:
     client_go, runtime, here = play("add_after a 5", "add b", "add a", "get", "get")
     assert client_go.got == here.got == ["b", "a"]
     assert runtime.got == ["a", "b"]
@@ -115,7 +115,7 @@ def test_done_without_get(play: Play) -> None:
     assert here.last["result"] == "not processing"
 
 
-def test_done_of_a_queued_item(play: Play) -> None:
+def test_done_of_a_ready_item(play: Play) -> None:
     client_go, runtime, here = play("add a", "done a", "get", "get")
     assert client_go.got == ["a", "a"]  # two workers have it at once
     assert runtime.answers[1]["result"] == ""
@@ -173,7 +173,7 @@ def test_two_drains(play: Play) -> None:
     assert here.last["drained"] == 2
 
 
-def test_a_second_shutdown_after_a_drain_began(play: Play) -> None:
+def test_a_shutdown_during_a_drain(play: Play) -> None:
     client_go, runtime, here = play("add a", "get", "shut_down", "shut_down_with_drain", "shut_down")
     assert client_go.last["drained"] == 0
     assert runtime.last["result"] == "panic"
