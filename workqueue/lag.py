@@ -1,8 +1,8 @@
-"""Records whether all work of this process is behind, which means that every item waits long for a worker.
+"""Tracks whether the work queues of this process are *behind*: every recent item has waited long for a worker.
 
-Informers read this state. While all work is behind, an informer may delay its events briefly to save CPU time, because
-the items for these events would have to wait in a queue anyway. A single item that is served promptly ends that state,
-so that a slow queue does not delay the controllers that keep up.
+Informers read this state. While the queues are behind, an informer may delay its events briefly to save CPU time,
+because the items for these events would have to wait in a queue anyway. A single item that is served promptly ends that
+state, so that a slow queue does not delay the controllers that keep up.
 """
 
 import math

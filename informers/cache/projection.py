@@ -16,7 +16,7 @@ Guard = Callable[[str | None], AbstractContextManager[object]]
 
 
 class _Copy(dict[ObjectKey, T]):
-    """A dict whose lookups accept every form of a key, as those of a `Projection` do."""
+    """A dict whose lookups also accept ``"namespace/name"`` and the other keys that a `Projection` accepts."""
 
     def __getitem__(self, key: KeyLike) -> T:
         return super().__getitem__(as_key(key))

@@ -9,10 +9,10 @@ T = TypeVar("T")
 
 
 def call_on_thread(function: Callable[[], T], name: str) -> Future[T]:
-    """Start `function` on a daemon thread, and return a future for its result or exception. It cannot be cancelled.
+    """Start `function` on a daemon thread, and return a future for its result or exception.
 
     At exit, Python waits for the threads of an executor and of `asyncio.to_thread`. It does not wait for this thread,
-    so a function that hangs cannot keep the program alive.
+    so a function that hangs cannot keep the program alive. The future cannot be cancelled.
     """
     future: Future[T] = Future()
     future.set_running_or_notify_cancel()

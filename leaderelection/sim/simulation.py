@@ -45,7 +45,7 @@ class SimConfig(Config):
 
 
 class _Store:
-    """The simulated lease, which starts without a holder. All versions are kept, so that reads can be late."""
+    """The simulated lease, which starts without a holder. It keeps old versions, so that a read can be stale."""
 
     def __init__(self) -> None:
         self.records = [Record(version=Version("lease", "0"))]

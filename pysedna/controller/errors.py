@@ -75,8 +75,9 @@ class ClusterUnavailable(TemporaryError):
 
 
 class ClusterNotFound(ClusterUnavailable):
-    """The Secret of a member cluster does not exist, or lacks the label. A `finalize` need not wait for this member.
+    """The Secret of a member cluster does not exist, or lacks the label that marks it as a member.
 
+    The cluster is not a member then, so your `finalize` function may catch this error and skip the cleanup there.
     This class is **provisional**.
     """
 

@@ -27,7 +27,7 @@ from pysedna.controller.errors import TemporaryError
 
 
 class ClaimRequests:
-    """The requests of one reconcile for the claims of its StatefulSets."""
+    """Reads, resizes and releases the claims of an owner's StatefulSets during one reconcile."""
 
     def __init__(self, client: ChildClient) -> None:
         self._client, self._owner = client, client.owner

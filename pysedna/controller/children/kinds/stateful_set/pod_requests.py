@@ -26,7 +26,7 @@ _POD_OF_ANY_SET = "statefulset.kubernetes.io/pod-name"  # a label that the State
 
 
 class PodRequests:
-    """The requests of one reconcile for the pods of its StatefulSets."""
+    """Reads and changes the pods of an owner's StatefulSets during one reconcile."""
 
     def __init__(self, client: ChildClient) -> None:
         self._client, self._owner = client, client.owner

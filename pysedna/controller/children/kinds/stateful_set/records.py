@@ -1,4 +1,4 @@
-"""`ReplacementRecords`: reads and writes what lets a replacement continue after a crash.
+"""`ReplacementRecords`: stores the progress of a StatefulSet's replacement, so that it can continue after a crash.
 
 An annotation of the owner lists the StatefulSets that are being replaced. For each of them, a ControllerRevision holds
 the old and the new StatefulSet. `replacing` defines both formats.
@@ -24,7 +24,7 @@ from pysedna.controller.loop.caches import get_live
 
 
 class ReplacementRecords:
-    """The records of the replacements that one owner has begun."""
+    """Reads and writes the records for the StatefulSets of one owner."""
 
     def __init__(self, client: ChildClient) -> None:
         self._client, self._owner = client, client.owner
@@ -46,7 +46,7 @@ class ReplacementRecords:
         return {key for key in keys if kinds[STATEFUL_SET].trusts(key.namespace, owner=owner.key)}
 
     def record(self, key: ObjectKey, *, is_replaced: bool) -> None:
-        """Add a StatefulSet to the annotation of the owner, or remove it."""
+        """Record in the owner's annotation whether the StatefulSet `key` is being replaced."""
         self._owner.record(partial(replacing.recording, self._owner.engine.name, key, is_replaced))
 
     def forget_predecessor(self, stored: Object) -> None:

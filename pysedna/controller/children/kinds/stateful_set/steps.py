@@ -183,7 +183,7 @@ class StatefulSetRules(KindRules):
         return self._creation_for_orphans(child, creation)
 
     def _previewed_creation(self, child: Desired, creation: Write) -> Write:
-        """Return the creation for a dry run, which shows the StatefulSet as it will be after the next reconcile."""
+        """Return the write for a dry run, which shows the StatefulSet as it will be after the next reconcile."""
         if self._records.saved(child.id.key):
             raise ControllerError(f"{child.id} is in the middle of a replacement")
         spec = creation.body["spec"]
@@ -191,7 +191,7 @@ class StatefulSetRules(KindRules):
         return creation if "replicas" in spec else replace(creation, body=_with_replicas(creation.body, adopted))
 
     def _creation_of_successor(self, child: Desired, creation: Write, saved: replacing.Saved) -> Write:
-        """Return the creation of the StatefulSet that `before_deletion` has saved, instead of the current manifest."""
+        """Return the write that creates the StatefulSet saved by `before_deletion`, and not the current manifest."""
         body = self._first_creatable(child, replacing.choices(self._owner.latest, creation.body, saved))
         adopted = self._pod_requests.prepare_adoption(child, body["spec"])
         # If the user has changed ordinals.start, extra replicas would create pods that neither spec asks for.
@@ -200,7 +200,10 @@ class StatefulSetRules(KindRules):
         return replacing.inheriting(creation, self._for_existing_pods(child, body, saved.desired_spec))
 
     def _creation_for_orphans(self, child: Desired, creation: Write) -> Write:
-        """Return the creation of a StatefulSet that replaces none, but may find pods, for example after a restore."""
+        """Return the write that creates a StatefulSet outside a replacement.
+
+        Its pods may exist already, for example after a restore. It then gets enough replicas to adopt them.
+        """
         spec = creation.body["spec"]
         if not (adopted := self._pod_requests.prepare_adoption(child, spec)):
             return creation
