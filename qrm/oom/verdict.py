@@ -26,6 +26,8 @@ class KillVerdict:
     """The least important container that should have been killed instead of the victim; None if there is none."""
     own_limit: bool = False
     """Whether the victim's container or pod reached its own memory limit, so that priorities did not matter."""
+    priority: int = IGNORED
+    """The priority that the victim had on this node; see `qrm.oom.automatic`."""
 
 
 def judge(kill: Kill, containers: Iterable[Container]) -> KillVerdict:
@@ -41,21 +43,20 @@ def judge(kill: Kill, containers: Iterable[Container]) -> KillVerdict:
         command = f"{kill.command} (process {kill.pid})" if kill.command else f"process {kill.pid}"
         return KillVerdict(f"the kernel killed {command}, which belongs to no pod")
     effective = effective_priority(containers)
-    text = f"the kernel killed {victim.name} (priority {effective(victim)})"
+    priority = effective(victim)
+    text = f"the kernel killed {victim.name} (priority {priority})"
     candidates = [container for container in containers if kill.limit and _is_below(container.cgroup, kill.limit)]
     of_pod = kill.limit == victim.cgroup.rpartition("/")[0] and all(
         container.uid == victim.uid for container in candidates
     )
     if of_pod or (kill.limit and _is_below(kill.limit, victim.cgroup)):
-        return KillVerdict(f"{text}: it reached its own memory limit", victim, own_limit=True)
-    less_important = [
-        container for container in candidates if container.priority_applies and effective(container) < effective(victim)
-    ]
+        return KillVerdict(f"{text}: it reached its own memory limit", victim, own_limit=True, priority=priority)
+    less_important = [each for each in candidates if each.priority_applies and effective(each) < priority]
     if not less_important or victim.priority == IGNORED:
-        return KillVerdict(text, victim)
+        return KillVerdict(text, victim, priority=priority)
     spared = min(less_important, key=lambda container: container.priority)
     text += f" although {spared.name} (priority {effective(spared)}) was running"
-    return KillVerdict(text, victim, spared)
+    return KillVerdict(text, victim, spared, priority=priority)
 
 
 def _victim(kill: Kill, containers: Collection[Container]) -> Container | None:

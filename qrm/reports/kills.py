@@ -103,6 +103,5 @@ class KillReports:
 
 
 def _kind(pod: Pod, kill: Kill, verdict: KillVerdict) -> KillKind:
-    assert verdict.victim is not None
     limit = "own" if verdict.own_limit else {"": "unknown", "/": "node"}.get(kill.limit, "shared")
-    return KillKind(pod.namespace, pod.name, verdict.victim.priority, limit, verdict.spared is None)
+    return KillKind(pod.namespace, pod.name, verdict.priority, limit, verdict.spared is None)

@@ -82,6 +82,15 @@ def test_a_kill_is_counted_with_the_limit_and_whether_it_was_in_order(
         assert events[0][2].endswith("; the node ran out of memory")
 
 
+def test_a_kill_is_counted_with_the_priority_that_its_event_shows(reports: KillReports, events: list[Event]) -> None:
+    dns = replace(container("dns", 300, 7), automatic=True)
+    database = replace(container("database", 50, 8), in_guaranteed_pod=True)
+    reports.update([pod("dns"), pod("database")])
+    reports.on_kills([Kill(7, limit="/")], [dns, database])
+    assert "shop/dns (priority 50)" in events[0][2]
+    assert reports.kills == {KillKind("shop", "dns", 50, "node", True): 1}
+
+
 def test_several_kills_at_once_are_in_order_if_the_least_important_pod_came_first(reports: KillReports) -> None:
     reports.update([pod("web"), pod("batch")])
     batch = Container("shop/batch", 10, 0, uid="batch", cgroup="/kubepods/podbatch/main", processes={8: 0, 9: 0})
