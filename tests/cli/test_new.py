@@ -94,3 +94,19 @@ def test_a_name_that_kubernetes_refuses_is_wrong_usage(tmp_path: Path, monkeypat
     assert result.exit_code == 2
     assert "'My_Backups'" in result.output
     assert not list(tmp_path.iterdir())
+
+
+def test_a_failed_backup_does_not_take_the_place_of_a_good_archive(tmp_path: Path) -> None:
+    script = (ROOT / "pysedna/cli/operator/project/children/backup.sh").read_text()
+    script = script.replace("/backups", "backups").replace("/data", "data")
+    (tmp_path / "backups").mkdir()
+    (tmp_path / "backups/good.tar.gz").touch()
+
+    def back_up_once(minute: str) -> list[str]:
+        stubs = f"date() {{ echo {minute}; }}; sleep() {{ exit; }}; COPIES=2 HOSTNAME=pod-{minute}\n"
+        subprocess.run(["sh", "-ec", stubs + script], cwd=tmp_path, capture_output=True)
+        return sorted(path.name for path in (tmp_path / "backups").iterdir())
+
+    back_up_once("failed")  # the directory `data` is missing
+    (tmp_path / "data").mkdir()
+    assert back_up_once("next") == ["good.tar.gz", "next.tar.gz"]
