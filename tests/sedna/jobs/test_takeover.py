@@ -465,6 +465,11 @@ def test_a_rejected_adoption_is_reported_and_costs_no_worker(switch: Switch) -> 
         ({"resources": {"limits": {"cpu": "0.5"}}}, {"resources": {"limits": {"cpu": "200m"}}}, False),
         ({"env": [{"name": "a", "value": ""}]}, {"env": [{"name": "b"}, {"name": "a"}]}, True),
         ({"env": [{"name": "a", "value": "1"}]}, {}, False),
+        ({"env": [{"name": "a", "value": ""}]}, {"env": [{"name": "a", "value": "1"}]}, False),
+        ({"securityContext": {"privileged": False}}, {}, True),
+        ({"securityContext": {"privileged": False}}, {"securityContext": {"privileged": True}}, False),
+        ({"securityContext": {"runAsUser": 0}}, {"securityContext": {"runAsUser": 1000}}, False),
+        ({"resources": {}}, {"resources": {"limits": {"cpu": "1"}}}, True),
         ({"args": ["a", "b"]}, {"args": ["b", "a"]}, False),
         ({}, {"args": ["a"]}, False),
         ({}, {"imagePullPolicy": "IfNotPresent"}, True),
@@ -473,6 +478,12 @@ def test_a_rejected_adoption_is_reported_and_costs_no_worker(switch: Switch) -> 
 def test_fields_that_the_cluster_adds_or_normalizes_are_not_drift(wanted: Any, live: Any, same: bool) -> None:
     worker = Worker("train", {"spec": {"containers": [{"name": "c", **wanted}]}}, {}, [])
     assert (drift(worker, {"containers": [{"name": "c", **live}]}, ResolvedReferences({}, {}, {})) == 0) is same
+
+
+def test_the_host_network_that_sedna_imposes_is_not_drift() -> None:
+    worker = Worker("train", {"spec": {"hostNetwork": False, "dnsPolicy": "ClusterFirst"}}, {}, [])
+    live = {"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet", "containers": [{"name": "c"}]}
+    assert drift(worker, live, ResolvedReferences({}, {}, {})) == 0
 
 
 INCREMENTAL, LIFELONG = "IncrementalLearningJob", "LifelongLearningJob"

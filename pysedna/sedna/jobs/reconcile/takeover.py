@@ -255,15 +255,16 @@ def _is_current(job: Job[Any], workload: Workload, pod_spec: Mapping[str, Any], 
 
 def drift(worker: Worker, pod_spec: Mapping[str, Any], found: ResolvedReferences) -> int:
     """Return how many of the values that `worker` sets are missing or different in `pod_spec`."""
-    # Ignore `dnsPolicy`, because Sedna's Global Manager overrides the DNS policy of some workers.
-    count = _differences({**worker.template["spec"], "dnsPolicy": None}, pod_spec)
+    # Sedna's Global Manager puts some workers on the host network and changes their DNS policy, whatever the spec says.
+    desired = worker.template["spec"]
+    count = _differences({**desired, "hostNetwork": desired.get("hostNetwork") or None, "dnsPolicy": None}, pod_spec)
     live = variables_of(pod_spec)
     count += sum(live.get(name) != value for name, value in worker.environment.items() if name in _SPEC_VARIABLES)
     return count + len(changed_models(worker, pod_spec, found))
 
 
 def _differences(desired: Any, live: Any, *, quantity: bool = False) -> int:
-    if not desired or desired == live:  # an empty desired value is not compared, because Go omits empty values in JSON
+    if desired in (None, {}, [], live) or not (desired or live):  # Go omits false, 0 and "" in JSON
         return 0
     if isinstance(desired, Mapping):
         fields = live if isinstance(live, Mapping) else {}
