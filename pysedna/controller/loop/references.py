@@ -63,9 +63,9 @@ def named_by(field: str | Names, *, via: object = None) -> NamedBy:
     :param field: the path of the reference, which may lead through lists. The value there is a name, or an object with
         ``name`` and optionally ``namespace``. Instead of a path, you can pass a fast function that takes the reconciled
         object and returns a name, an `ObjectKey`, several of these, or None
-    :param via: another `Watch` of the controller, for an indirect reference such as Secret -> Issuer -> reconciled
-        object. `field` is then read from the objects of `via` (the Issuers), and the mapping of `via` leads from them
-        to the reconciled objects
+    :param via: another `Watch`, for an indirect reference such as Secret -> Issuer -> reconciled object. `field` is
+        then read from the objects of `via` (the Issuers), and the mapping of `via` leads from them to the reconciled
+        objects. The controller gets the watch `via` too, even if you do not list it in ``watches``
     :raises ValueError: the path has brackets or an empty field name
     """
     if isinstance(field, str) and ("[" in field or not all(field.removeprefix(".").split("."))):

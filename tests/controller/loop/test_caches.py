@@ -347,6 +347,18 @@ def test_named_by_follows_a_reference_over_two_steps(run):
     eventually(lambda: runs[2:] == ["a/user"])
 
 
+def test_the_watch_in_via_need_not_be_listed_again(run):
+    client, runs = FakeClient(manifest(CONFIG_MAP, "a/user", data={"node": "n"})), Runs()
+    secrets = Watch(SECRET, named_by("metadata.labels.secret", via=Watch(NODE, named_by("data.node"))))
+    manager = Manager(client, name="m", http=None)
+    manager.controller("c", CONFIG_MAP, runs, watches=[secrets])
+    assert {"list", "watch"} <= {each.verb for each in manager.permissions() if each.resource == "nodes"}
+    run(manager)
+    eventually(lambda: runs[:] == ["a/user"])
+    client.resource(NODE).create(manifest(NODE, "n"))
+    eventually(lambda: runs[1:] == ["a/user"])
+
+
 def test_the_function_of_named_by_gets_the_model_of_a_reconciler(fake, run):
     manager, found = Manager(fake, name="m", http=None, namespaces=["a"]), []
     manager.reconciler(
