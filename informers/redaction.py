@@ -46,11 +46,11 @@ _TOKENS = (  # in each pattern, the first group is kept and the rest of the matc
     re.compile(r"()(?<![\w-])eyJ[\w-]++\.[\w-]++\.[\w-]*"),  # a JSON Web Token
     re.compile(r"(?s)(-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----).*?(?=-----END|\Z)"),
 )
-# These patterns find a Secret that was printed as JSON, YAML or a dict. The Secret's values may contain braces, so a
-# pattern cannot tell where the Secret's data ends. Therefore the rest of the line is redacted, together with the
-# indented lines that follow.
-_SECRET_KIND = re.compile(r"""kind\\*["']?: ?\\*["']?Secret(?:List)?\b|["']stringData\\*["']:""")
-_SECRET_DATA = re.compile(r"""(\b(?:data|stringData|string_data)\\*["']?: ?)(?:\{.*|(?=\n))(?:\n++[ \t].*)*""")
+# These patterns find a Secret that was printed as JSON, YAML, a dict or a lightkube model. The Secret's values may
+# contain braces, so a pattern cannot tell where the Secret's data ends. Therefore the rest of the line is redacted,
+# together with the indented lines that follow.
+_SECRET_KIND = re.compile(r"""kind\\*["']?: ?\\*["']?Secret(?:List)?\b|["']stringData\\*["']:|Secret\(apiVersion=""")
+_SECRET_DATA = re.compile(r"""(\b(?:data|stringData|string_data)\\*["']?[:=] ?)(?:\{.*|(?=\n))(?:\n++[ \t].*)*""")
 
 _SECRET_PATH = re.compile(
     r"/api/v1/(?:namespaces/[^/]+/)?(?:secrets|serviceaccounts/[^/]+/token)(?:[/?]|$)"

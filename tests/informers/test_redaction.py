@@ -9,6 +9,7 @@ from urllib.parse import quote, quote_plus
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
+from lightkube.models import core_v1
 
 from informers import yaml
 from informers.redaction import brief_repr, describe_exception, redact, redact_secret_message, redact_url
@@ -95,6 +96,14 @@ def test_a_wrong_argument_is_shown_without_the_values_of_mappings() -> None:
 def test_a_secret_that_is_printed_on_several_lines_is_redacted(render, field):
     secret = {"kind": "Secret", field: {"a": "MARKER\n\nMARKER", "b": "MARKER"}}
     text = redact(f"cannot use\n{render(secret)}\nnext message")
+    assert "MARKER" not in text
+    assert text.endswith("\nnext message")
+
+
+@pytest.mark.parametrize("field", ["data", "stringData"])
+@pytest.mark.parametrize("render", [repr, pprint.pformat])
+def test_a_secret_that_is_printed_as_a_model_is_redacted(render, field):
+    text = redact(f"cannot use {render(core_v1.Secret(**{field: {'a': 'MARKER', 'b': 'MARKER'}}))}\nnext message")
     assert "MARKER" not in text
     assert text.endswith("\nnext message")
 
