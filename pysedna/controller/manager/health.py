@@ -23,6 +23,7 @@ from socketserver import ThreadingTCPServer
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
+from informers.redaction import redact
 from informers.support import checked
 from pysedna.controller.errors import AddressUnavailable
 from pysedna.controller.loop.metrics import CollectorRegistry, exposition
@@ -103,7 +104,7 @@ def _run(title: str, checks: Mapping[str, Check], excluded: frozenset[str], verb
     if not failed and not verbose:
         return Response(200, b"ok")
     lines.append(f"{title} check {'failed' if failed else 'passed'}")
-    return Response(500 if failed else 200, ("\n".join(lines) + "\n").encode())
+    return Response(500 if failed else 200, "".join(f"{redact(line)}\n" for line in lines).encode())
 
 
 class HealthServer:

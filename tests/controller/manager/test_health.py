@@ -46,6 +46,15 @@ def test_a_failed_check_returns_500_with_its_name_and_reason() -> None:
     ]
 
 
+def test_the_reason_of_a_failed_check_shows_no_password() -> None:
+    def database() -> None:
+        raise ConnectionError("cannot reach postgres://app:hunter222@db/shop")
+
+    reply = answer("/readyz", groups(database=database))
+    assert reply is not None
+    assert reply.body.decode().splitlines()[0] == "[-]database failed: cannot reach postgres://[redacted]@db/shop"
+
+
 def test_verbose_lists_the_checks() -> None:
     reply = answer("/readyz?verbose", groups(a=ok, b=ok))
     assert reply is not None
