@@ -373,6 +373,32 @@ def test_an_edited_camera_worker_is_protected_unless_the_list_has_moved_up(node:
     assert before < {pod["metadata"]["uid"] for pod in fleet.cluster.all(world.POD)}
 
 
+@pytest.mark.parametrize("trouble", ["offline", "faulty"])
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [([0, 1, 2], [1, 2]), ([0, 1], [1]), ([0], [1, 0])],
+    ids=["removed", "only one left", "inserted"],
+)
+def test_no_worker_of_another_camera_stands_in_when_the_list_shifts(before, after, trouble: str) -> None:
+    fleet, kind = Fleet(0), (world.SEDNA, "ObjectTrackingService")
+
+    def workers(cameras: list[int]) -> dict[str, Any]:
+        templates = [make.template(node=f"edge-{n}", containers=[make.container(args=[str(n)])]) for n in cameras]
+        return {"trackingWorkers": [{"template": template} for template in templates]}
+
+    spec = make.spec_of(kind[1]) | workers(before)
+    fleet.cluster.create(
+        {"apiVersion": kind[0], "kind": kind[1], "metadata": {"name": "a", "namespace": "ns"}, "spec": spec}
+    )
+    fleet.pass_time(100)
+    (fleet.cluster.offline if trouble == "offline" else fleet.faulty).add("edge-1")
+    fleet.cluster.patch(kind, "a", {"spec": workers(after)})
+    fleet.pass_time(900)
+    tracking = [each for each in fleet.cluster.all(world.DEPLOYMENT) if "tracking" in each["metadata"]["name"]]
+    cameras = [int(each["spec"]["template"]["spec"]["containers"][0]["args"][0]) for each in tracking]
+    assert sorted(cameras) == sorted(after)
+
+
 def test_a_deployment_whose_status_never_stops_changing_goes_back_too(fleet: Fleet) -> None:
     counter = itertools.count(1)
 
