@@ -15,7 +15,7 @@ spec:
           annotations:
             summary: No manager leads, so no job is started or changed
         - alert: PysednaCacheOutdated
-          expr: max by (pod, name) (informer_lag_seconds) > 660 # a healthy watch may be silent for 10 minutes
+          expr: max by (pod, name) (informer_lag_seconds{job=~".*pysedna-manager"}) > 660 # a healthy watch may be silent for 10 minutes
           labels:
             severity: warning
           annotations:
@@ -40,7 +40,7 @@ spec:
           annotations:
             summary: "{{ $value }} objects of the controller {{ $labels.controller }} are not ready, with the reason {{ $labels.reason }}"
         - alert: PysednaWorkerHangs
-          expr: max by (pod, name) (workqueue_longest_running_processor_seconds) > 300
+          expr: max by (pod, name) (workqueue_longest_running_processor_seconds{job=~".*pysedna-manager"}) > 300
           labels:
             severity: warning
           annotations:
