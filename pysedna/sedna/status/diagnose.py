@@ -120,7 +120,8 @@ def _unreadable(api: Server) -> Iterator[Finding]:
     if forbidden:
         title = f"The manager cannot read {', '.join(resource.name for resource in forbidden)}"
         advice = (
-            f"{until}The kind of a plug-in needs a role of its own. For all others: kubectl apply -f deploy/rbac.yaml"
+            f"{until}The kind of a plug-in needs a role of its own. For all others, apply your kustomization again, "
+            "which includes deploy/rbac.yaml."
         )
         command = ("kubectl", "describe", "clusterrole", "pysedna-manager")
         message, since = forbidden[0].message, min(resource.since for resource in forbidden)

@@ -74,7 +74,7 @@ _RULES = (
     _Rule(
         r'User "(?P<user>[^"]+)" cannot (?P<verb>\w+) resource "(?P<name>[^"]+)"',
         "The manager may not {verb} {name} in {namespace}",
-        "Grant the permission with deploy/rbac.yaml. The manager tries again within a minute.",
+        "Apply your kustomization again, which includes deploy/rbac.yaml. The manager tries again within a minute.",
         ("kubectl", "auth", "can-i", "{verb}", "{name}", "-n", "{namespace}", "--as", "{user}"),
         message="",
     ),
