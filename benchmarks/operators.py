@@ -56,8 +56,8 @@ election, Events or a rate limit. No operator logs anything about an object that
 - The row "controller-runtime" uses `CreateOrUpdate`. The row "controller-runtime, apply" uses server-side apply, as
   pysedna does. Only pysedna turns off the API server's check for duplicate keys in the request body
   (`fieldValidation=Ignore`).
-- controller-runtime drops managedFields from its caches, as pysedna does. No operator uses WatchList, which would make
-  its start more expensive.
+- controller-runtime drops managedFields from its caches. No operator uses WatchList, which would make its start more
+  expensive.
 - kopf runs on uvloop. Its figures for memory and restart include importing the official Kubernetes client. If
   someone edits a child, the kopf operator does not repair the child until the operator restarts.
 """
