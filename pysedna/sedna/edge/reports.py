@@ -143,8 +143,8 @@ STAGED = frozenset(kind.lower() for kind, change in REPORTED.items() if change i
 class _ReportedModel(msgspec.Struct):
     """A model in a worker's report. `current_metric` maps the name of each task model to its metrics."""
 
-    current_metric: dict[str, dict[str, float]] = {}
-    classes: list[str] | None = None
+    current_metric: dict[str, dict[str, Any]] = {}
+    classes: list[str | int] | None = None
     number_of_labeled_unseen_sample: int = 0
     number_of_unseen_sample: int = 0
 
@@ -154,7 +154,7 @@ def knowledge_base(models: Any) -> dict[str, Any] | None:
 
     Returns None if the models describe no knowledge base, or if the result would be too large. A knowledge base
     consists of several task models, and the status can hold only one metric per task model. If a task model has several
-    metrics, the metric whose name comes first alphabetically is used.
+    numeric metrics, the metric whose name sorts first is used.
     """
     try:
         reported = msgspec.convert(models, list[_ReportedModel])
@@ -163,16 +163,16 @@ def knowledge_base(models: Any) -> dict[str, Any] | None:
     known = [
         KnownModel(
             model_id=name,
-            average_precision=metrics[min(metrics)],
+            average_precision=float(metrics[min(numeric)]),
             number_of_train_samples=model.number_of_labeled_unseen_sample,
         )
         for model in reported
         for name, metrics in sorted(model.current_metric.items())
-        if metrics and is_number(metrics[min(metrics)])
+        if (numeric := [metric for metric, value in metrics.items() if is_number(value)])
     ]
     if not known:
         return None
-    classes = reported[0].classes or []
+    classes = [str(name) for name in reported[0].classes or ()]
     samples = UnseenSamples(
         number_of_labeled_unseen_sample=sum(model.number_of_labeled_unseen_sample for model in reported),
         number_of_unseen_sample=sum(model.number_of_unseen_sample for model in reported),

@@ -115,6 +115,15 @@ def test_a_lifelong_learning_job_shows_the_metrics_of_its_knowledge_base() -> No
     }
 
 
+def test_numbered_classes_and_a_metric_that_is_no_number_do_not_hide_the_knowledge_base() -> None:
+    metrics = {"day": {"ap": [0.1, 0.2], "loss": None, "recall": 0.5}}
+    models = [{"url": "/out/index.pkl", "current_metric": metrics, "classes": [0, 1]}]
+    report = {"phase": "train", "status": "completed", "output": {"models": models}}
+    known = lifelong_change({"conditions": put([], "Train", "Running", NOW)}, report)["knowledgeBase"]
+    assert [model["averagePrecision"] for model in known["AIModels"]["listOfAIModels"]] == [0.5]
+    assert known["AIClasses"]["listOfAIClasses"] == ["0", "1"]
+
+
 @pytest.mark.parametrize(
     "metric",
     [
