@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, ItemsView, Iterator, KeysView, Mapping, ValuesView
+from collections.abc import Callable, ItemsView, Iterator, KeysView, Mapping, MutableMapping, ValuesView
 from contextlib import AbstractContextManager
 from typing import Any, TypeVar
 
@@ -16,16 +16,33 @@ Guard = Callable[[str | None], AbstractContextManager[object]]
 
 
 class _Copy(dict[ObjectKey, T]):
-    """A dict whose lookups also accept ``"namespace/name"`` and the other keys that a `Projection` accepts."""
+    """A dict whose methods also accept ``"namespace/name"`` and the other keys that a `Projection` accepts."""
 
     def __getitem__(self, key: KeyLike) -> T:
         return super().__getitem__(as_key(key))
+
+    def __setitem__(self, key: KeyLike, value: T) -> None:
+        super().__setitem__(as_key(key), value)
+
+    def __delitem__(self, key: KeyLike) -> None:
+        super().__delitem__(as_key(key))
 
     def __contains__(self, key: object) -> bool:
         return super().__contains__(as_key(key))
 
     def get(self, key: KeyLike, default: Any = None) -> Any:
         return super().get(as_key(key), default)
+
+    def pop(self, key: KeyLike, *default: Any) -> Any:
+        return super().pop(as_key(key), *default)
+
+    def copy(self) -> _Copy[T]:
+        return _Copy(self)
+
+    # The generic versions of these methods call the methods above, whereas those of dict do not.
+    keys = MutableMapping.keys  # type: ignore[assignment]
+    setdefault = MutableMapping.setdefault
+    update = MutableMapping.update
 
 
 class Projection(Mapping[ObjectKey, T_co]):
@@ -47,14 +64,14 @@ class Projection(Mapping[ObjectKey, T_co]):
     def copy(self) -> dict[ObjectKey, T_co]:
         """Return the current keys and values as a new dict.
 
-        Its keys are `ObjectKey` instances. ``[]``, ``get`` and ``in`` also accept ``"namespace/name"``.
+        Its keys are `ObjectKey` instances. Its methods also accept ``"namespace/name"``.
         """
         with self._guard(None):
             return _Copy(self._values)
 
     def keys(self) -> KeysView[ObjectKey]:
         """Return the current keys."""
-        return KeysView(self.copy())
+        return self.copy().keys()
 
     def values(self) -> ValuesView[T_co]:
         """Return the current values."""

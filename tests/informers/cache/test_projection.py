@@ -6,6 +6,7 @@ import contextvars
 import queue
 import threading
 import weakref
+from contextlib import nullcontext
 
 import pytest
 from hypothesis import given
@@ -68,8 +69,17 @@ def test_a_copy_finds_the_same_keys_as_its_projection(source, informers, key, ex
     informer.wait_for_sync(10)
     for mapping in (apps, apps.copy()):
         assert mapping.get(key) == expected
-        assert (key in mapping) == (key in apps.keys()) == (expected is not None)  # noqa: SIM118
+        assert (key in mapping) == (key in mapping.keys()) == (expected is not None)  # noqa: SIM118
         assert expected is None or mapping[key] == expected
+
+
+def test_a_copy_can_be_changed_with_string_keys():
+    copy = Projection({ObjectKey("ns", "a"): 1, ObjectKey("ns", "b"): 2}, lambda namespace: nullcontext()).copy().copy()
+    copy["ns/a"] += 10
+    copy.update({"ns/c": 3, "ns/d": 4})
+    del copy["ns/d"]
+    assert (copy.pop("ns/b"), copy.pop("ns/b", None), copy.setdefault("ns/c", 0)) == (2, None, 3)
+    assert copy == {ObjectKey("ns", "a"): 11, ObjectKey("ns", "c"): 3}
 
 
 def test_the_function_runs_once_for_each_version_also_across_a_relist(source, informers):
