@@ -53,19 +53,19 @@ def test_a_failure_without_a_message_still_names_the_pod() -> None:
 
 
 @pytest.mark.parametrize(
-    ("gates", "statuses", "cut_off"),
+    ("ready", "containers_ready", "gate", "cut_off"),
     [
-        ([], {"Ready": "False", "ContainersReady": "True"}, True),
-        ([], {"Ready": "False", "ContainersReady": "False"}, False),
-        ([], {"Ready": "True", "ContainersReady": "True"}, False),
-        (["gate"], {"Ready": "False", "ContainersReady": "True", "gate": "True"}, True),
-        (["gate"], {"Ready": "False", "ContainersReady": "True", "gate": "False"}, False),
-        (["gate"], {"Ready": "False", "ContainersReady": "True"}, False),
+        ({"status": "False"}, "True", "True", True),
+        ({"status": "False"}, "True", "False", True),  # the gate's controller has noticed the outage too
+        ({"status": "True"}, "True", "True", False),
+        ({"status": "False", "reason": "ContainersNotReady"}, "False", "True", False),
+        ({"status": "False", "reason": "ReadinessGatesNotReady"}, "True", "False", False),
+        ({"status": "False", "reason": "ReadinessGatesNotReady"}, "True", "True", False),  # the gate has just opened
     ],
 )
-def test_a_pod_is_cut_off_if_its_kubelet_would_report_it_as_ready(
-    gates: list[str], statuses: dict[str, str], cut_off: bool
+def test_a_pod_is_cut_off_if_its_kubelet_has_last_reported_it_as_ready(
+    ready: dict[str, str], containers_ready: str, gate: str, cut_off: bool
 ) -> None:
-    spec = {"readinessGates": [{"conditionType": gate} for gate in gates]}
-    status = {"conditions": [{"type": type, "status": status} for type, status in statuses.items()]}
-    assert is_cut_off(pod(spec=spec, status=status)) is cut_off
+    others = [{"type": "ContainersReady", "status": containers_ready}, {"type": "gate", "status": gate}]
+    status = {"conditions": [{"type": "Ready", **ready}, *others]}
+    assert is_cut_off(pod(spec={"readinessGates": [{"conditionType": "gate"}]}, status=status)) is cut_off
