@@ -36,9 +36,8 @@ FieldErrors = Iterator[tuple[str, str]]
 # that some CEL validation rules were not checked. The other texts mean that the in-memory API server, which checks the
 # manifests, lacks a feature or a CEL library that a real API server has.
 _NOT_MISTAKES = (UNCHECKED.message, "by the embedded cluster", "need a real API server", "undeclared reference")
-# The API versions in which an unknown kind is no mistake. The group of a custom resource has a dot in its name.
-# autoscaling/v1 is the only stable version of a built-in group that the in-memory API server lacks.
-_PARTLY_KNOWN = re.compile(r"[^/]+\.[^/]+/[^/]+|autoscaling/v1")
+_CUSTOM = re.compile(r"[^/]+\.[^/]+/[^/]+")  # the apiVersion of a custom resource has a dot in its group
+_OLD_AUTOSCALER = ("autoscaling/v1", "HorizontalPodAutoscaler")  # a stable API that the in-memory API server lacks
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +99,9 @@ class Validator:
     def _is_of_another_project(self, obj: Any) -> bool:
         """Return whether `obj` has a kind whose rules are unknown, so that the object cannot be checked."""
         match obj:
-            case {"apiVersion": str(api_version), "kind": str(kind)} if kind and _PARTLY_KNOWN.fullmatch(api_version):
+            case {"apiVersion": api_version, "kind": kind} if (api_version, kind) == _OLD_AUTOSCALER:
+                return True
+            case {"apiVersion": str(api_version), "kind": str(kind)} if kind and _CUSTOM.fullmatch(api_version):
                 group = api_version.partition("/")[0]
                 if group == GROUP or any((known.group, known.kind) == (group, kind) for known in self._known):
                     return False

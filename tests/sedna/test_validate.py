@@ -168,3 +168,8 @@ def test_an_autoscaler_in_the_older_api_version_is_skipped_and_no_mistake() -> N
     result = CliRunner().invoke(cli, ["validate", "-"], input=manifest)
     assert result.exit_code == 0, result.output
     assert "skipped 1 object of the unknown kind HorizontalPodAutoscaler in autoscaling/v1" in result.output
+
+
+def test_a_misspelt_kind_in_the_older_api_version_of_autoscalers_is_a_mistake() -> None:
+    manifest = "apiVersion: autoscaling/v1\nkind: HorizontalPodAutoScaler\nmetadata: {name: web}\n"
+    assert CliRunner().invoke(cli, ["validate", "-"], input=manifest).exit_code == 1

@@ -25,10 +25,10 @@ def command(files: tuple[str, ...], host_paths: "HostPaths") -> None:
     FILE can also be `-` for standard input, or a folder, whose .yaml, .yml and .json files are then checked. The
     command reads files as `kubectl apply -f` does, and fails if they contain no object.
 
-    The command checks the validation rules of the API server and of the controllers. It knows the kinds of Sedna and of
-    the installed plug-ins, and does not check other custom resources. Each mistake is reported with its file, line and
-    field. Objects that a manifest refers to are not looked up. Give this command the same values of --allowed-host-path
-    as you give to `pysedna manager`.
+    The command checks the kinds of Sedna and of the installed plug-ins against their CRDs and their controllers' rules,
+    and does not check other custom resources. For pod templates and built-in kinds, it has only some of the API
+    server's rules. Each mistake is reported with its file, line and field. Objects that a manifest refers to are not
+    looked up. Give this command the same values of --allowed-host-path as you give to `pysedna manager`.
     """
     from informers.support import needs_extra
 
