@@ -41,7 +41,7 @@ _ADVICE = {
     "HostPathForbidden": "Use another path of the node, or add this one to the manager's --allowed-host-path.",
     "ServiceAccountForbidden": "Set another serviceAccountName in the job's template.",
     "CredentialClash": "Use one Secret for all inputs of a worker.",
-    "InputsChanged": "The workers keep the inputs with which they started. Let them finish, or create the job again.",
+    "InputsChanged": "A run keeps the inputs with which it started. Restore them, or create the job again.",
     "AwayFromDataset": "Correct the node in the job's template or in the Dataset, unless both nodes have the file.",
 }
 _PROBLEMS = ("Pending", "InputsChanged", "AwayFromDataset")  # the condition types that indicate a problem
@@ -49,7 +49,7 @@ _SPEC = ("InvalidSpec", "NoTrainingWorkers", "NameTooLong", "InvalidName", "Port
 _WORKER_PROBLEMS = {
     "CrashLoopBackOff": ("keeps crashing", "Read the log of the last run to see why it ended."),
     "ContainerExited": ("has exited", "Read the log of the container to see why it ended."),
-    "WorkerEvicted": ("was stopped by its node", "Check the node's resources. The manager replaces the pod."),
+    "WorkerEvicted": ("was stopped by its node", "Check the node's resources and ports. The manager replaces the pod."),
     "InvalidImageName": ("has an invalid image name", "Correct the name of the image in the job's template."),
     "ErrImageNeverPull": ("has no image", "Load the image onto the node, or change imagePullPolicy."),
     "CreateContainerConfigError": ("has an incomplete configuration", "Create what the container refers to."),
