@@ -6,11 +6,17 @@ learned in an index file in its output directory.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.api import LifelongLearningJobSpec
 from pysedna.sedna.edge import EdgeSink, stages
 from pysedna.sedna.edge.stages import base_models
+from pysedna.sedna.jobs.children.checks import PortUser, check_ports
 from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.pods import with_defaults
+from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.worker import Input, Worker
 from pysedna.sedna.jobs.learning.checks import KB_SERVER, check
 from pysedna.sedna.jobs.learning.edge_controller import add_learning_controllers
@@ -89,10 +95,21 @@ def _output(job: Job[LifelongLearningJobSpec], given: StageInputs) -> Input:
     return Input("OUTPUT_URL", url=url, secret=job.spec.credential_name)
 
 
+def _check(job: Job[LifelongLearningJobSpec]) -> Problem | None:
+    """Find mistakes in the spec, including a port clash with the inference worker, which `workers` lists only later."""
+
+    def user(type: str, template: Mapping[str, Any]) -> PortUser:
+        return PortUser(f"the {type} worker", with_defaults(template, host_network=True)["spec"])
+
+    inference = user(INFERENCE, job.spec.deploy_spec.template)
+    training, evaluation = user("train", job.spec.train_spec.template), user("eval", job.spec.eval_spec.template)
+    return check(job) or check_ports([training, inference]) or check_ports([evaluation, inference])
+
+
 LIFELONG_LEARNING = JobKind(
     name="LifelongLearningJob",
     spec=LifelongLearningJobSpec,
     lifecycle=LearnsInRounds(),
     workers=workers,
-    check=check,
+    check=_check,
 )

@@ -33,7 +33,10 @@ LOOK, WORK = 10.0, 5.0  # seconds between two looks of a local controller, and f
 
 
 class LearningScene:
-    """`workers_report`: whether workers report a result before they end. `trained`: overrides in a trainer's result."""
+    """`workers_report`: whether workers report a result before they end. `trained`: overrides in a trainer's result.
+
+    `lingering`: the names of the pods that keep running after their report.
+    """
 
     def __init__(self, patch: Any, kind: str = "IncrementalLearningJob") -> None:
         self.kind = ("sedna.io/v1alpha1", kind)
@@ -47,6 +50,8 @@ class LearningScene:
             patch(module, "time", SimpleNamespace(time=lambda: 1e9 + self.manager.clock.now()))
         self.manager = world.HandManager(self.cluster, setups, recorder=self.recorder, sink=self.claims)
         self.trained: dict[str, Any] = {}
+        self.lingering: set[str] = set()
+        self._reported: set[str] = set()
         self._unsent: dict[str, list[Report]] = {}
         self._looked = 0.0
         self._working: dict[str, float] = {}
@@ -222,6 +227,7 @@ class LearningScene:
             pod["metadata"]["uid"]: pod
             for name, pod in self.pods().items()
             if "inference" not in name and pod["status"].get("phase") == "Running"
+            if pod["metadata"]["uid"] not in self._reported
         }
         self._working = {uid: self._working.get(uid, self.now + WORK) for uid in pods}
         for uid, ready in list(self._working.items()):
@@ -250,6 +256,9 @@ class LearningScene:
             node = pod["spec"]["nodeName"]
             if Key(self.kind[1].lower(), "ns", job) in self.nodes[node].objects:  # otherwise Sedna's drops the result
                 self.report(node, job, **content)
+        if name in self.lingering:
+            self._reported.add(pod["metadata"]["uid"])
+            return
         ended = {"terminated": {"exitCode": 0, "finishedAt": rfc3339(1e9 + self.now)}}
         status = {"phase": "Succeeded", "containerStatuses": [{"name": "worker", "state": ended}]}
         self.cluster.patch(world.POD, name, {"status": status}, subresource="status")

@@ -595,3 +595,35 @@ def test_only_workers_that_run_at_the_same_time_clash_over_a_port(
     scene.samples(20)
     scene.until(lambda: scene.reason() == "PortClash" or scene.rounds() == 1)
     assert (scene.reason() == "PortClash") is clashes
+    assert not (clashes and scene.pods()), "the clash is reported before any training"
+
+
+@pytest.mark.parametrize(("eval_port", "trainer_stays"), [(6006, False), (6007, True)])
+def test_a_trainer_that_outlives_its_stage_is_stopped_if_the_evaluation_needs_its_port(
+    learning_scene: NewScene, eval_port: int, trainer_stays: bool
+) -> None:
+    def stage(name: str, port: int) -> dict[str, Any]:
+        template = make.template(node="edge-0", containers=[make.container(ports=[{"containerPort": port}])])
+        return make.spec_of(scene.kind[1])[name] | {"template": template}
+
+    scene = learning_scene()
+    scene.references()
+    scene.create(trainSpec=stage("trainSpec", 6006), evalSpec=stage("evalSpec", eval_port))
+    scene.samples(20)
+    scene.lingering.add("a-train-0")
+    scene.until(lambda: "a-eval-0" in scene.pods())
+    assert ("a-train-0" in scene.pods()) is trainer_stays
+    scene.until(lambda: scene.rounds() == 1)
+
+
+def test_the_evictions_of_a_stage_that_is_over_are_not_reported(learning_scene: NewScene) -> None:
+    scene = running(learning_scene())
+    scene.lingering.add("a-eval-0")
+    for _ in range(2):
+        scene.until(lambda: scene.pods().get("a-eval-0", {}).get("status", {}).get("phase") == "Running")
+        stopped = {"status": {"phase": "Failed", "reason": "Terminated"}}
+        scene.cluster.patch(world.POD, "a-eval-0", stopped, subresource="status")
+    scene.until(lambda: scene.reason() == "WorkerEvicted")
+    scene.until(lambda: scene.rounds() == 1)
+    scene.pass_time(60)
+    assert scene.reason() == "WaitingForSamples"

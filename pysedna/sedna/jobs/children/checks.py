@@ -105,6 +105,11 @@ def check_ports(users: Sequence[PortUser]) -> Problem | None:
     return None
 
 
+def share_a_port(first: PortUser, second: PortUser) -> bool:
+    """Return whether two workers need the same port of their nodes, and so cannot run on one node."""
+    return not set(_used_ports(first)).isdisjoint(_used_ports(second))
+
+
 def _used_ports(user: PortUser) -> Iterable[tuple[str, int]]:
     ports = list(_declared_ports(user))
     if user.listens is not None and user.spec.get("hostNetwork"):
