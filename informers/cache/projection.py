@@ -39,6 +39,13 @@ class _Copy(dict[ObjectKey, T]):
     def copy(self) -> _Copy[T]:
         return _Copy(self)
 
+    def __or__(self, other: Any) -> Any:
+        return self.copy().__ior__(other)
+
+    def __ior__(self, other: Any) -> Any:
+        self.update(other)
+        return self
+
     # The generic versions of these methods call the methods above, whereas those of dict do not.
     keys = MutableMapping.keys  # type: ignore[assignment]
     setdefault = MutableMapping.setdefault

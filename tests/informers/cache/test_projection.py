@@ -77,6 +77,8 @@ def test_a_copy_can_be_changed_with_string_keys():
     copy = Projection({ObjectKey("ns", "a"): 1, ObjectKey("ns", "b"): 2}, lambda namespace: nullcontext()).copy().copy()
     copy["ns/a"] += 10
     copy.update({"ns/c": 3, "ns/d": 4})
+    copy |= {"ns/d": 5}
+    assert (copy | {"ns/d": 6})["ns/d"] == 6
     del copy["ns/d"]
     assert (copy.pop("ns/b"), copy.pop("ns/b", None), copy.setdefault("ns/c", 0)) == (2, None, 3)
     assert copy == {ObjectKey("ns", "a"): 11, ObjectKey("ns", "c"): 3}
