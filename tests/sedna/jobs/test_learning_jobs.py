@@ -614,6 +614,7 @@ def test_a_trainer_that_outlives_its_stage_is_stopped_if_the_evaluation_needs_it
     scene.until(lambda: "a-eval-0" in scene.pods())
     assert ("a-train-0" in scene.pods()) is trainer_stays
     scene.until(lambda: scene.rounds() == 1)
+    assert not [event for event in scene.recorder.events if "Warning" in str(event)]
 
 
 def test_the_evictions_of_a_stage_that_is_over_are_not_reported(learning_scene: NewScene) -> None:

@@ -103,13 +103,16 @@ def past_workers(
     return [pod for pod in others if pod.name == replaced or pod.name not in names or (next_round and is_active(pod))]
 
 
-def port_holders(current: Workload, observed: Observed, job: Job[Any]) -> list[Object]:
-    """Return the pods of the other stage that have outlived their report, and have a port that `current` needs."""
+def port_holders(snapshot: JobSnapshot) -> list[Object]:
+    """Return the pods that have outlived their stage, and have a port that the current stage's worker needs now."""
+    job, current = snapshot.job, current_workload(snapshot.job, snapshot.to_run)
+    if current is None or state(job.conditions)[1] not in (stages.READY, *stages.AT_WORK):
+        return []
     needs = PortUser(current.name, current.template["spec"])
     return [
         pod
-        for pod in filter(may_run, observed.of(POD).values())
+        for pod in filter(may_run, snapshot.observed.of(POD).values())
         if labels.slot_of(pod.labels, job.kind)[0] not in (current.worker.type, INFERENCE)
-        if (not current.node or current.node in node_names(pod))
-        and share_a_port(needs, PortUser(pod.name, pod["spec"]))
+        if not current.node or current.node in node_names(pod)
+        if share_a_port(needs, PortUser(pod.name, pod["spec"]))
     ]
