@@ -64,18 +64,37 @@ def deployments_of(workloads: Sequence[Workload], planned: ByName, observed: Obs
     # invalid new Deployment could thus keep an obsolete Deployment running forever. So only delete the obsolete
     # Deployments now, and create the new Deployments in a later reconcile.
     has_obsolete = any(name not in names and not found.deletion_timestamp for name, found in live.items())
+    postponed = names - live.keys()
+    if postponed and not has_obsolete:
+        postponed &= _running_at_other_positions(workloads, observed, job)
     desired: dict[str, Mapping[str, Any]] = {}
     for workload in workloads:
         found, manifest = live.get(workload.name), planned.get(workload.name)
         if found is not None:
             own = observed.pods_of(workload, job)
             desired[workload.name] = found if manifest is None else _updated(found, manifest, own, job)
-        elif manifest is not None and not has_obsolete and not old_pods(workload, observed, job):
+        elif manifest is not None and workload.name not in postponed and not old_pods(workload, observed, job):
             desired[workload.name] = manifest
         # A new template and its hold must be written together, or the Deployment would create a pod in between.
         if desired.get(workload.name, found) is not found:
             desired[workload.name] = holds.adjusted(desired[workload.name], workload, observed, job)
     return desired
+
+
+def _running_at_other_positions(workloads: Sequence[Workload], observed: Observed, job: Job[Any]) -> set[str]:
+    """Return the names of the workloads whose old pod still runs in another Deployment, and has to stop first.
+
+    This happens when a user inserts an entry into a list of workers, so that the last entry needs a new Deployment.
+    """
+    outdated = {
+        (workload.worker.type, spec_hash)
+        for workload in workloads
+        for pod in filter(may_run, observed.pods_of(workload, job))
+        if (spec_hash := labels.spec_hash_of(pod, job.kind)) != workload.spec_hash
+    }
+    return {
+        each.name for each in workloads if (each.worker.type, each.spec_hash) in outdated and each.is_recreated(job)
+    }
 
 
 def pods_of_service(workloads: Sequence[Workload], planned: ByName, observed: Observed, job: Job[Any]) -> ByName:
