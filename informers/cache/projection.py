@@ -15,6 +15,18 @@ Guard = Callable[[str | None], AbstractContextManager[object]]
 """Is called before a read with the namespace that is read, or with None. Returns the lock to hold during the read."""
 
 
+class _Keys(KeysView[ObjectKey]):
+    """The keys of a `_Copy`. Unlike the view of a plain dict, this view lets the copy answer ``in``."""
+
+    _mapping: dict[ObjectKey, Any]
+
+    def __iter__(self) -> Iterator[ObjectKey]:
+        return iter(self._mapping)
+
+    def __reversed__(self) -> Iterator[ObjectKey]:
+        return reversed(self._mapping)
+
+
 class _Copy(dict[ObjectKey, T]):
     """A dict whose methods also accept ``"namespace/name"`` and the other keys that a `Projection` accepts."""
 
@@ -39,6 +51,9 @@ class _Copy(dict[ObjectKey, T]):
     def copy(self) -> _Copy[T]:
         return _Copy(self)
 
+    def keys(self) -> _Keys:  # type: ignore[override]
+        return _Keys(self)
+
     def __or__(self, other: Any) -> Any:
         return self.copy().__ior__(other)
 
@@ -46,8 +61,7 @@ class _Copy(dict[ObjectKey, T]):
         self.update(other)
         return self
 
-    # The generic versions of these methods call the methods above, whereas those of dict do not.
-    keys = MutableMapping.keys  # type: ignore[assignment]
+    # dict's own `setdefault` and `update` would bypass `__setitem__`, and so store string keys unconverted.
     setdefault = MutableMapping.setdefault
     update = MutableMapping.update
 

@@ -82,6 +82,7 @@ def test_a_copy_can_be_changed_with_string_keys():
     del copy["ns/d"]
     assert (copy.pop("ns/b"), copy.pop("ns/b", None), copy.setdefault("ns/c", 0)) == (2, None, 3)
     assert copy == {ObjectKey("ns", "a"): 11, ObjectKey("ns", "c"): 3}
+    assert [key.name for key in reversed(copy.keys())] == ["c", "a"]
 
 
 def test_the_function_runs_once_for_each_version_also_across_a_relist(source, informers):
