@@ -20,8 +20,15 @@ _Trait = tuple[str, str, str]  # the worker type, "hash" or "node", and the valu
 
 
 def renumbered_workers(snapshot: JobSnapshot) -> set[str]:
-    """Return the names of the Deployments that lose a spec hash or node to another position, or get one from there."""
+    """Return the names of the Deployments whose position in the list now belongs to another entry.
+
+    That is the case if an edit moves a spec hash or a node from this position to another, or the other way round.
+    """
     live, kind = snapshot.observed.of(DEPLOYMENT), snapshot.job.kind
+    listed = (each for each in snapshot.workloads if each.worker.index is not None and each.name in live)
+    edited = [each.name for each in listed if each.spec_hash != deployments.template_hash(live[each.name], kind)]
+    if not edited:
+        return set()
     old, new = defaultdict[str, set[_Trait]](set), defaultdict[str, set[_Trait]](set)
     for name, deployment in live.items():
         worker_type, _ = labels.slot_of(deployment.labels, kind)
@@ -33,12 +40,6 @@ def renumbered_workers(snapshot: JobSnapshot) -> set[str]:
     leaving = {trait for name in names for trait in old[name] - new[name]}
     arriving = {trait for name in names for trait in new[name] - old[name]}
     shifted = leaving & arriving
-    edited = (
-        each.name
-        for each in snapshot.workloads
-        if each.worker.index is not None and each.name in live
-        if each.spec_hash != deployments.template_hash(live[each.name], kind)
-    )
     return {name for name in edited if not shifted.isdisjoint(old[name] ^ new[name])}
 
 
