@@ -65,9 +65,9 @@ class TemporaryError(ControllerError):
 
 
 class ClusterUnavailable(TemporaryError):
-    """A member cluster cannot be used, see `Context.cluster`. The message names the member and the reason.
+    """A member cluster cannot be used at the moment. The message names the member and the reason.
 
-    This class is **provisional**.
+    See `Context.cluster`. This class is **provisional**.
     """
 
     maybe_applied = False

@@ -27,7 +27,7 @@ class KillVerdict:
     own_limit: bool = False
     """Whether the victim's container or pod reached its own memory limit, so that priorities did not matter."""
     priority: int = IGNORED
-    """The priority that the victim had on this node; see `qrm.oom.automatic`."""
+    """The victim's priority. If `qrm.oom.automatic` has lowered that priority, this is the lowered value."""
 
 
 def judge(kill: Kill, containers: Iterable[Container]) -> KillVerdict:

@@ -26,7 +26,7 @@ def command(files: tuple[str, ...], host_paths: "HostPaths") -> None:
     command reads files as `kubectl apply -f` does, and fails if they contain no object.
 
     The command checks the kinds of Sedna and of the installed plug-ins against their CRDs and their controllers' rules,
-    and does not check other custom resources. For pod templates and built-in kinds, it has only some of the API
+    and does not check other custom resources. For pod templates and built-in kinds, it applies only some of the API
     server's rules. Each mistake is reported with its file, line and field. Objects that a manifest refers to are not
     looked up. Give this command the same values of --allowed-host-path as you give to `pysedna manager`.
     """

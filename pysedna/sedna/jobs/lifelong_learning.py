@@ -96,7 +96,10 @@ def _output(job: Job[LifelongLearningJobSpec], given: StageInputs) -> Input:
 
 
 def _check(job: Job[LifelongLearningJobSpec]) -> Problem | None:
-    """Find mistakes in the spec, including a port clash with the inference worker, which `workers` lists only later."""
+    """Find mistakes in the spec.
+
+    The function `workers` omits the inference worker until the first deployment, so check that worker's ports here.
+    """
 
     def user(type: str, template: Mapping[str, Any]) -> PortUser:
         return PortUser(f"the {type} worker", with_defaults(template, host_network=True)["spec"])

@@ -41,7 +41,7 @@ _ADVICE = {
     "HostPathForbidden": "Use another path of the node, or add this one to the manager's --allowed-host-path.",
     "ServiceAccountForbidden": "Set another serviceAccountName in the job's template.",
     "CredentialClash": "Use one Secret for all inputs of a worker.",
-    "InputsChanged": "A run keeps the inputs with which it started. Restore them, or create the job again.",
+    "InputsChanged": "A job keeps the inputs with which it started. Undo the edit, or create the job again.",
     "AwayFromDataset": "Correct the node in the job's template or in the Dataset, unless both nodes have the file.",
 }
 _PROBLEMS = ("Pending", "InputsChanged", "AwayFromDataset")  # the condition types that indicate a problem

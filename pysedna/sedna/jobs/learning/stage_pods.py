@@ -104,7 +104,7 @@ def past_workers(
 
 
 def port_holders(snapshot: JobSnapshot) -> list[Object]:
-    """Return the pods that have outlived their stage, and have a port that the current stage's worker needs now."""
+    """Return the pods of the previous stage that still run and block a port of the current stage's worker."""
     job, current = snapshot.job, current_workload(snapshot.job, snapshot.to_run)
     if current is None or state(job.conditions)[1] not in (stages.READY, *stages.AT_WORK):
         return []

@@ -82,9 +82,10 @@ def deployments_of(workloads: Sequence[Workload], planned: ByName, observed: Obs
 
 
 def _running_at_other_positions(workloads: Sequence[Workload], observed: Observed, job: Job[Any]) -> set[str]:
-    """Return the names of the workloads whose old pod still runs in another Deployment, and has to stop first.
+    """Return the names of the workers that have moved in the list, and may still run at their old position.
 
-    This happens when a user inserts an entry into a list of workers, so that the last entry needs a new Deployment.
+    When a user inserts an entry into a list of workers, the last entry needs a new Deployment. If that Deployment were
+    created at once, the old and the new pod would read the same camera.
     """
     outdated = {
         (workload.worker.type, spec_hash)

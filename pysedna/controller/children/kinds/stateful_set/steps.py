@@ -183,7 +183,10 @@ class StatefulSetRules(KindRules):
         return self._creation_for_orphans(child, creation)
 
     def _previewed_creation(self, child: Desired, creation: Write) -> Write:
-        """Return the write for a dry run, which shows the StatefulSet as it will be after the next reconcile."""
+        """Return the write that creates a missing StatefulSet in a dry run.
+
+        A dry run has no later reconcile, so the write already has the spec that the next reconcile would apply.
+        """
         if self._records.saved(child.id.key):
             raise ControllerError(f"{child.id} is in the middle of a replacement")
         spec = creation.body["spec"]
