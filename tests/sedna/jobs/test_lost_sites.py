@@ -135,7 +135,8 @@ def test_the_cameras_of_a_service_wait_only_for_a_lost_pod_on_their_own_node(
     assert sorted(places(cluster).values()) == ["cloud", "edge-1", "edge-2"]
 
 
-def test_the_last_camera_waits_for_its_old_pod_when_another_camera_is_inserted() -> None:
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_the_last_camera_waits_for_its_old_pod_when_another_camera_is_inserted(is_edited: bool) -> None:
     cluster, kind = world.Cluster(), (world.SEDNA, "ObjectTrackingService")
     manager = world.HandManager(cluster, [object_tracking.setup], recorder=FakeRecorder())
     spec: Any = make.spec_of(kind[1], workers=3)
@@ -143,6 +144,8 @@ def test_the_last_camera_waits_for_its_old_pod_when_another_camera_is_inserted()
     metadata = {"name": "a", "namespace": "ns"}
     cluster.create({"apiVersion": kind[0], "kind": kind[1], "metadata": metadata, "spec": without_first})
     world.settle(cluster, manager)
+    if is_edited:
+        spec["trackingWorkers"][-1]["template"]["spec"]["containers"][0]["image"] = "worker:new"
     cluster.patch(kind, "a", {"spec": spec})
     world.settle(cluster, manager, kubelets=False)
     assert [pod["spec"]["nodeName"] for pod in cluster.all(world.POD)].count("edge-2") == 1

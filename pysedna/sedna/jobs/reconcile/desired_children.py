@@ -24,6 +24,7 @@ from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.workload import Children, Workload
 from pysedna.sedna.jobs.reconcile import holds
 from pysedna.sedna.jobs.reconcile.observed import Observed, name_taken
+from pysedna.sedna.jobs.reconcile.renumbering import running_at_other_positions
 
 ByName: TypeAlias = Mapping[str, Mapping[str, Any]]
 """Manifests and stored children of one kind, by name."""
@@ -66,7 +67,7 @@ def deployments_of(workloads: Sequence[Workload], planned: ByName, observed: Obs
     has_obsolete = any(name not in names and not found.deletion_timestamp for name, found in live.items())
     postponed = names - live.keys()
     if postponed and not has_obsolete:
-        postponed &= _running_at_other_positions(workloads, observed, job)
+        postponed &= running_at_other_positions(workloads, observed, job)
     desired: dict[str, Mapping[str, Any]] = {}
     for workload in workloads:
         found, manifest = live.get(workload.name), planned.get(workload.name)
@@ -79,23 +80,6 @@ def deployments_of(workloads: Sequence[Workload], planned: ByName, observed: Obs
         if desired.get(workload.name, found) is not found:
             desired[workload.name] = holds.adjusted(desired[workload.name], workload, observed, job)
     return desired
-
-
-def _running_at_other_positions(workloads: Sequence[Workload], observed: Observed, job: Job[Any]) -> set[str]:
-    """Return the names of the workers that have moved in the list, and may still run at their old position.
-
-    When a user inserts an entry into a list of workers, the last entry needs a new Deployment. If that Deployment were
-    created at once, the old and the new pod would read the same camera.
-    """
-    outdated = {
-        (workload.worker.type, spec_hash)
-        for workload in workloads
-        for pod in filter(may_run, observed.pods_of(workload, job))
-        if (spec_hash := labels.spec_hash_of(pod, job.kind)) != workload.spec_hash
-    }
-    return {
-        each.name for each in workloads if (each.worker.type, each.spec_hash) in outdated and each.is_recreated(job)
-    }
 
 
 def pods_of_service(workloads: Sequence[Workload], planned: ByName, observed: Observed, job: Job[Any]) -> ByName:

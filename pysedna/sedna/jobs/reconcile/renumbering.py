@@ -10,11 +10,16 @@ Entries have no names, so we recognize an entry by its spec hash and by its node
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Sequence
+from typing import Any
 
 from informers.kinds import DEPLOYMENT
 from pysedna.sedna.jobs.children import deployments, labels
+from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pinning import pinned_node
-from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
+from pysedna.sedna.jobs.children.pod_state import may_run
+from pysedna.sedna.jobs.children.workload import Workload
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
 _Trait = tuple[str, str, str]  # the worker type, "hash" or "node", and the value
 
@@ -41,6 +46,21 @@ def renumbered_workers(snapshot: JobSnapshot) -> set[str]:
     arriving = {trait for name in names for trait in new[name] - old[name]}
     shifted = leaving & arriving
     return {name for name in edited if not shifted.isdisjoint(old[name] ^ new[name])}
+
+
+def running_at_other_positions(workloads: Sequence[Workload], observed: Observed, job: Job[Any]) -> set[str]:
+    """Return the names of the workers that have moved in the list, and may still run at their old position.
+
+    When a user inserts an entry into a list of workers, the last entry needs a new Deployment. If that Deployment were
+    created at once, the old and the new pod would read the same camera.
+    """
+    new = {each.name: _traits(each.worker.type, each.spec_hash, each.node) for each in workloads}
+    leaving: set[_Trait] = set()
+    for each in workloads:
+        for pod in filter(may_run, observed.pods_of(each, job)):
+            if (spec_hash := labels.spec_hash_of(pod, job.kind)) != each.spec_hash:
+                leaving |= _traits(each.worker.type, spec_hash, pinned_node(pod["spec"])) - new[each.name]
+    return {each.name for each in workloads if not leaving.isdisjoint(new[each.name]) and each.is_recreated(job)}
 
 
 def _traits(worker_type: str, spec_hash: str, node: str) -> set[_Trait]:
