@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from queue import SimpleQueue
 from typing import Literal, TypeVar
 
 from rich.console import Console
@@ -97,14 +96,20 @@ def _interruptibly(play: Callable[[], T], give_up: Callable[[], None]) -> T:
     releases it. If that happened inside the Kubernetes client, the client's lock would never be released. So the main
     thread only waits here and holds no locks.
     """
-    ended: SimpleQueue[object] = SimpleQueue()
+    ended: list[object] = []
+
+    def wait() -> None:
+        # Poll, because the kernel can deliver SIGINT to another thread, which would not wake a blocked main thread.
+        while not ended:
+            time.sleep(0.05)
+
     story = call_on_thread(play, "demo-story")
-    story.add_done_callback(ended.put)
+    story.add_done_callback(ended.append)
     try:
-        ended.get()
+        wait()
     except KeyboardInterrupt:
         give_up()
-        ended.get()
+        wait()
         raise
     return story.result()
 

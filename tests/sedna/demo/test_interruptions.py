@@ -7,12 +7,14 @@ import select
 import signal
 import subprocess
 import sys
+import threading
 from pathlib import Path
 
 import pytest
 
+from pysedna.sedna.demo.run import _interruptibly
 from pysedna.testing.cluster.processes.shim.pidfd import pidfd_open
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 
 DEMO = [sys.executable, "-m", "pysedna", "demo"]
 
@@ -45,6 +47,20 @@ def test_no_manager_outlives_the_demo(number: signal.Signals, code: int, tmp_pat
     for descriptor in descriptors:
         assert select.select([descriptor], [], [], 30)[0], "a manager goes on"
         os.close(descriptor)
+
+
+def test_ctrl_c_ends_the_story_even_if_another_thread_receives_the_signal() -> None:
+    given_up, was_told = threading.Event(), []
+
+    def play() -> None:
+        main = threading.main_thread().ident
+        eventually(lambda: sys._current_frames()[main].f_code.co_qualname.endswith("_interruptibly.<locals>.wait"))
+        signal.pthread_kill(threading.get_ident(), signal.SIGINT)
+        was_told.append(given_up.wait(TIMEOUT))
+
+    with pytest.raises(KeyboardInterrupt):
+        _interruptibly(play, given_up.set)
+    assert was_told == [True]
 
 
 def read_terminal(descriptor: int) -> bytes:
