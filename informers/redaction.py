@@ -41,6 +41,7 @@ _END_OF_USERINFO = re.compile(r".*@(?!sha\d+:)", re.DOTALL)  # in an image refer
 _QUERY = re.compile(r"([?#])(?!timeout=\d+s\Z).+", re.DOTALL)
 _TOKENS = (  # in each pattern, the first group is kept and the rest of the match is redacted
     re.compile(r"(?i)([?&;][\w-]{0,30}(?:sig|signature|token|key|secret|password|credential)=)[^\s\"'&\\]+"),
+    re.compile(r"""(?i)(password=)(?=\S)(?:'(?:[^'\\\n]|\\.)*+'|"(?:[^"\\\n]|\\.)*+")?\S*"""),  # may be quoted
     re.compile(r"(?i)(authorization\W{1,6}(?:b['\"])?(?:bearer|basic) )[^\s\"']+"),
     re.compile(r"(\bBearer )[\w.~+/=-]{16,}"),
     re.compile(r"()(?<![\w-])eyJ[\w-]++\.[\w-]++\.[\w-]*"),  # a JSON Web Token
@@ -117,6 +118,8 @@ def redact_url(url: str) -> str:
 
 def redact(text: str, secrets: Iterable[str] = (), *, spared: Iterable[str] = ()) -> str:
     """Remove secrets from `text`: credentials in URLs, bearer tokens, private keys and the data of printed Secrets.
+
+    The value after ``password=`` is removed too, as in a connection string or the arguments of a command.
 
     :param text: the whole text. Truncate it only after redacting, because a URL that is cut off in the middle of its
         password cannot be recognized.

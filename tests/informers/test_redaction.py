@@ -28,6 +28,10 @@ from informers.redaction import brief_repr, describe_exception, redact, redact_s
         ("https://host:1/m?user=a@b&s=pw", "https://*"),
         (r"{\"url\":\"https://host/m?a=1\\u0026s=pw\"}", r"{\"url\":\"https://host/m?*\"}"),
         ("with url: /m?X-Amz-Signature=pw&v=1", "with url: /m?X-Amz-Signature=*&v=1"),
+        ("cannot use host=db password=p&w user=me", "cannot use host=db password=* user=me"),
+        (r"cannot use password='p\' w' user=me", "cannot use password=* user=me"),
+        ('PGPASSWORD="p w" psql failed', "PGPASSWORD=* psql failed"),
+        ("Command 'mysql --password=pw db' timed out", "Command 'mysql --password=* db' timed out"),
         ("{'Authorization': 'Bearer pw'}", "{'Authorization': 'Bearer *'}"),
         ("token eyJhbGc.eyJzdWI.c2ln expired", "token * expired"),
         ("-----BEGIN EC PRIVATE KEY-----\npw", "-----BEGIN EC PRIVATE KEY-----*"),
@@ -46,6 +50,7 @@ def test_credentials_are_removed_and_a_second_pass_changes_nothing(text: str, ex
         'User "oidc:me@example.com" cannot list',
         "https://host/models/m@v2",
         "invalid bearer token",
+        "pass password= to connect, or the password is empty",
         "{'kind': 'ConfigMap', 'data': {'a': 'b'}}",
     ],
 )
