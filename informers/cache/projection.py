@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, ItemsView, Iterator, KeysView, Mapping, MutableMapping, ValuesView
+from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
+from collections.abc import Set as AbstractSet
 from contextlib import AbstractContextManager
 from typing import Any, TypeVar
 
@@ -16,7 +17,7 @@ Guard = Callable[[str | None], AbstractContextManager[object]]
 
 
 class _Keys(KeysView[ObjectKey]):
-    """The keys of a `_Copy`. Unlike the view of a plain dict, this view lets the copy answer ``in``."""
+    """The keys of a `_Copy`. ``in`` and the set operations accept the same forms of a key as the copy does."""
 
     _mapping: dict[ObjectKey, Any]
 
@@ -25,6 +26,17 @@ class _Keys(KeysView[ObjectKey]):
 
     def __reversed__(self) -> Iterator[ObjectKey]:
         return reversed(self._mapping)
+
+    @classmethod
+    def _from_iterable(cls, keys: Iterable[Any]) -> set[Any]:  # builds the results of the inherited set operations
+        return set(map(as_key, keys))
+
+    # The inherited versions of these two methods would look for our keys in `other` without converting `other`.
+    def __sub__(self, other: Iterable[Any]) -> set[ObjectKey]:
+        return set(self) - self._from_iterable(other)
+
+    def __le__(self, other: AbstractSet[Any]) -> bool:
+        return not self - other
 
 
 class _Copy(dict[ObjectKey, T]):
