@@ -22,7 +22,7 @@ from typing import Any, TypeAlias
 
 from cachetools import LRUCache
 
-from informers import Client, InformersError, InvalidNameError, NotFoundError, Object, ObjectKey
+from informers import Client, InformersError, InvalidNameError, NotFoundError, Object, ObjectKey, retry_on_conflict
 from informers.kinds import POD
 from pysedna.controller import Context, Controller, Manager, Result, TerminalError, rfc3339
 from pysedna.sedna.api.common import API_VERSION
@@ -158,6 +158,18 @@ class ReportWriter:
 
 def _write_reports(client: Client, kind: str, name: ObjectKey, reports: _Reports, now: str) -> Iterator[Object]:
     """Write reports to the status of the live object, and yield the objects that were written."""
+    # The job's controller writes the same status, so a conflict is routine, and must not count as a failed reconcile.
+    obj, written = retry_on_conflict(partial(_write_status, client, kind, name, reports, now))
+    if written is not None:
+        yield written
+    if kind == "FederatedLearningJob":
+        yield from _write_model_metrics(client, obj, reports, now)
+
+
+def _write_status(
+    client: Client, kind: str, name: ObjectKey, reports: _Reports, now: str
+) -> tuple[Mapping[str, Any], Object | None]:
+    """Return the object as it was read, and as it was written. The latter is None if the reports change nothing."""
     resource = client.resource(API_VERSION, kind)
     live = resource.get(name)
     obj, related = live.to_dict(), _LiveObjects(client, name.namespace)
@@ -165,11 +177,10 @@ def _write_reports(client: Client, kind: str, name: ObjectKey, reports: _Reports
     fields: dict[str, Any] = {}
     for report in reports.values():
         fields |= apply_report({**obj, "status": {**status, **fields}}, report, related, now) or {}
-    if fields:
-        version = {"resourceVersion": live.resource_version}
-        yield resource.patch(name, {"metadata": version, "status": fields}, subresource="status")
-    if kind == "FederatedLearningJob":
-        yield from _write_model_metrics(client, obj, reports, now)
+    if not fields:
+        return obj, None
+    version = {"resourceVersion": live.resource_version}
+    return obj, resource.patch(name, {"metadata": version, "status": fields}, subresource="status")
 
 
 def _write_model_metrics(client: Client, job: Mapping[str, Any], reports: _Reports, now: str) -> Iterator[Object]:

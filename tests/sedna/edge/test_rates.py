@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from informers import ObjectKey
-from informers.errors import InternalError
+from informers.errors import ConflictError, InternalError
 from pysedna.controller import Controller, Manager, TerminalError
 from pysedna.sedna.edge import EdgeError, Key, gate, rates
 from pysedna.sedna.edge.frames import Report
@@ -108,6 +108,13 @@ def test_a_flood_of_reports_is_written_once_per_second_with_the_latest_value(des
         assert desk.write("Dataset")["numberOfSamples"] == min(number, 5)
     desk.clock.advance(1.0)
     assert desk.write("Dataset")["numberOfSamples"] == 20
+
+
+def test_a_conflict_with_another_writer_of_the_status_is_no_failure(desk: Desk) -> None:
+    desk.create("Dataset", {"nodeName": "edge-0"}, numberOfSamples=0)
+    desk.client.fail_next("patch", "Dataset", ConflictError("the object has been modified"), times=2)
+    desk.report("Dataset", numberOfSamples=7)
+    assert desk.write("Dataset")["numberOfSamples"] == 7
 
 
 def test_reports_on_many_objects_delay_neither_other_nodes_nor_learning_jobs(desk: Desk) -> None:
