@@ -78,13 +78,17 @@ def test_the_demo_redraws_its_picture_in_a_terminal() -> None:
     with subprocess.Popen(DEMO, stdin=theirs, stdout=theirs, stderr=theirs, env=environment) as demo:
         os.close(theirs)
         seen = b""
-        while b"faults-train-1" not in seen or b"Running" not in seen:
-            more = read_terminal(ours)
-            assert more, f"the demo ended early, after this output:\n{seen[-20_000:].decode(errors='replace')}"
-            seen += more
-        demo.send_signal(signal.SIGINT)
-        while more := read_terminal(ours):
-            seen += more
-    os.close(ours)
+        try:
+            while b"faults-train-1" not in seen or b"Running" not in seen:
+                more = read_terminal(ours)
+                assert more, f"the demo ended early, after this output:\n{seen[-20_000:].decode(errors='replace')}"
+                seen += more
+            demo.send_signal(signal.SIGINT)
+            while more := read_terminal(ours):
+                seen += more
+            demo.wait(TIMEOUT)
+        finally:
+            demo.kill()  # after a timeout, leaving the block would otherwise wait forever for a demo that hangs
+            os.close(ours)
     assert re.search(rb"\x1b\[\d*A", seen), "the picture is drawn over"
     assert demo.returncode == 130
