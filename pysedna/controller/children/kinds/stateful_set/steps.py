@@ -319,7 +319,7 @@ class StatefulSetRules(KindRules):
     def after_prune(self, outcomes: Collection[Outcome]) -> None:
         """Delete the leftover pods of a StatefulSet if its replacement was interrupted and it is no longer desired.
 
-        The pods are deleted only if the StatefulSet itself would have been pruned.
+        The pods stay if an annotation or an option of `Owns` would have kept the StatefulSet from being pruned.
         """
         undesired = sorted(self._records.recorded() - {outcome.id.key for outcome in outcomes})
         for key in undesired[:_CLEANUPS]:
