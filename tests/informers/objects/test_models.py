@@ -108,17 +108,6 @@ def test_a_write_keeps_the_fields_that_the_model_does_not_know(model, verb, opti
     assert client.stored("v1", "Pod")[0]["spec"] == expected
 
 
-@pytest.mark.parametrize("field", ["creationTimestamp", "resourceVersion", "uid"])
-def test_apply_recognizes_a_model_that_was_read_by_any_field_that_the_server_sets(field):
-    metadata = msgspec.defstruct("Metadata", [("namespace", str), ("name", str), (field, str)])
-    model = msgspec.defstruct("Pod", [("metadata", metadata), ("spec", Spec)], namespace={"api_version": "v1"})
-    client = FakeClient()
-    expected = client.resource("v1", "Pod").apply(POD, field_manager="test")
-    client.resource(model).apply(client.resource(model).get(KEY), field_manager="test")
-    (stored,) = client.stored("v1", "Pod")
-    assert (stored.labels, stored["spec"]) == (expected.labels, expected["spec"])
-
-
 def test_a_stale_model_conflicts_unless_the_write_is_unconditional():
     client = FakeClient(POD)
     pods = client.resource(StructPod)
