@@ -17,7 +17,7 @@ Guard = Callable[[str | None], AbstractContextManager[object]]
 
 
 class _Keys(KeysView[ObjectKey]):
-    """The keys of a `_Copy`. ``in`` and the set operations accept the same forms of a key as the copy does."""
+    """The keys of a `_Copy`. Unlike the view of a plain dict, this view also recognizes ``"namespace/name"``."""
 
     _mapping: dict[ObjectKey, Any]
 
@@ -27,13 +27,10 @@ class _Keys(KeysView[ObjectKey]):
     def __reversed__(self) -> Iterator[ObjectKey]:
         return reversed(self._mapping)
 
-    @classmethod
-    def _from_iterable(cls, keys: Iterable[Any]) -> set[Any]:  # builds the results of the inherited set operations
-        return set(map(as_key, keys))
-
-    # The inherited versions of these two methods would look for our keys in `other` without converting `other`.
+    # The inherited versions of these two methods would not find our keys in a set of strings.
     def __sub__(self, other: Iterable[Any]) -> set[ObjectKey]:
-        return set(self) - self._from_iterable(other)
+        others = set(other)
+        return {key for key in self if key not in others and str(key) not in others}
 
     def __le__(self, other: AbstractSet[Any]) -> bool:
         return not self - other
@@ -103,7 +100,7 @@ class Projection(Mapping[ObjectKey, T_co]):
             return _Copy(self._values)
 
     def keys(self) -> KeysView[ObjectKey]:
-        """Return the current keys."""
+        """Return the current keys. The result of a set operation is a plain set, which does not convert strings."""
         return self.copy().keys()
 
     def values(self) -> ValuesView[T_co]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextvars
-import operator
 import queue
 import threading
 import weakref
@@ -86,15 +85,13 @@ def test_a_copy_can_be_changed_with_string_keys():
     assert [key.name for key in reversed(copy.keys())] == ["c", "a"]
 
 
-@pytest.mark.parametrize(
-    "operation", [operator.sub, operator.and_, operator.or_, operator.xor, operator.eq, operator.le, operator.gt]
-)
-@pytest.mark.parametrize("names", [{"ns/a"}, {"ns/a", "ns/b"}, {"ns/b", "ns/c"}], ids=["fewer", "same", "others"])
-def test_set_operations_on_the_keys_accept_string_keys(operation, names):
-    values = {ObjectKey("ns", "a"): 1, ObjectKey("ns", "b"): 2}
-    keys, parsed = Projection(values, lambda namespace: nullcontext()).keys(), set(map(ObjectKey.parse, names))
-    assert operation(keys, names) == operation(set(values), parsed)
-    assert operation(names, keys) == operation(parsed, set(values))
+def test_the_keys_can_be_compared_with_a_set_of_string_keys():
+    a, b = ObjectKey("ns", "a"), ObjectKey("ns", "b")
+    keys = Projection({a: 1, b: 2}, lambda namespace: nullcontext()).keys()
+    assert keys - {"ns/a", "ns/c", None} == keys - {a} == {b}
+    assert ({"ns/a", "ns/c"} - keys, keys & {"ns/a", "ns/c"}) == ({"ns/c"}, {"ns/a"}), "the caller's strings stay"
+    assert keys == {"ns/a", "ns/b"}
+    assert keys != {"ns/a", "ns/c"}
 
 
 def test_the_function_runs_once_for_each_version_also_across_a_relist(source, informers):
