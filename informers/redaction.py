@@ -39,9 +39,13 @@ _END_OF_USERINFO = re.compile(r".*@(?!sha\d+:)", re.DOTALL)  # in an image refer
 # This pattern matches the query or fragment of a URL, which is redacted. The exception is a query like "?timeout=10s",
 # which the API server appends to the URL of a webhook and which contains no secret.
 _QUERY = re.compile(r"([?#])(?!timeout=\d+s\Z).+", re.DOTALL)
+# "password=", if a secret follows. An empty value, a constant or a reference to a variable may explain an error.
+_PASSWORD = rf"""password=(?=\S)(?!['"]+(?:[\s,)\]]|\Z)|(?:none|true|false)\b|\$[({{]|{re.escape(REDACTED)})"""
 _TOKENS = (  # in each pattern, the first group is kept and the rest of the match is redacted
     re.compile(r"(?i)([?&;][\w-]{0,30}(?:sig|signature|token|key|secret|password|credential)=)[^\s\"'&\\]+"),
-    re.compile(r"""(?i)(password=)(?=\S)(?:'(?:[^'\\\n]|\\.)*+'|"(?:[^"\\\n]|\\.)*+")?\S*"""),  # may be quoted
+    # A quoted argument of a command, such as '--password=a b', ends at its closing quote.
+    re.compile(rf"""(?i)((['"])[\w.-]{{0,30}}{_PASSWORD})(?:(?!\2)[^\\\n]|\\.)++"""),
+    re.compile(rf"""(?i)({_PASSWORD})(?:'(?:[^'\\\n]|\\.)*+'|"(?:[^"\\\n]|\\.)*+")?\S*"""),
     re.compile(r"(?i)(authorization\W{1,6}(?:b['\"])?(?:bearer|basic) )[^\s\"']+"),
     re.compile(r"(\bBearer )[\w.~+/=-]{16,}"),
     re.compile(r"()(?<![\w-])eyJ[\w-]++\.[\w-]++\.[\w-]*"),  # a JSON Web Token
