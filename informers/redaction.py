@@ -43,9 +43,10 @@ _QUERY = re.compile(r"([?#])(?!timeout=\d+s\Z).+", re.DOTALL)
 _PASSWORD = rf"""password=(?=\S)(?!['"]+(?:[\s,)\]]|\Z)|(?:none|true|false)\b|\$[({{]|{re.escape(REDACTED)})"""
 _TOKENS = (  # in each pattern, the first group is kept and the rest of the match is redacted
     re.compile(r"(?i)([?&;][\w-]{0,30}(?:sig|signature|token|key|secret|password|credential)=)[^\s\"'&\\]+"),
-    # A quoted argument of a command, such as '--password=a b', ends at its closing quote.
-    re.compile(rf"""(?i)((['"])[\w.-]{{0,30}}{_PASSWORD})(?:(?!\2)[^\\\n]|\\.)++"""),
-    re.compile(rf"""(?i)({_PASSWORD})(?:'(?:[^'\\\n]|\\.)*+'|"(?:[^"\\\n]|\\.)*+")?\S*"""),
+    # A quoted argument of a command, such as '--password=a b', ends at its closing quote. The repeats of these
+    # two patterns are not possessive, because Python 3.11.2 can match one character too many with such a group.
+    re.compile(rf"""(?i)((['"])[\w.-]{{0,30}}{_PASSWORD})(?:(?!\2)[^\\\n]|\\.)+"""),
+    re.compile(rf"""(?i)({_PASSWORD})(?:'(?:[^'\\\n]|\\.)*'|"(?:[^"\\\n]|\\.)*")?\S*"""),
     re.compile(r"(?i)(authorization\W{1,6}(?:b['\"])?(?:bearer|basic) )[^\s\"']+"),
     re.compile(r"(\bBearer )[\w.~+/=-]{16,}"),
     re.compile(r"()(?<![\w-])eyJ[\w-]++\.[\w-]++\.[\w-]*"),  # a JSON Web Token
