@@ -86,7 +86,9 @@ def test_the_client_of_the_hub_gets_the_same_files(hub: FakeHub, node: Node, tmp
     script = (
         f"import huggingface_hub as hub; hub.snapshot_download('org/model', local_dir={str(node.pods / 'theirs')!r})"
     )
-    subprocess.run([sys.executable, "-c", script], env={**os.environ, "HF_HOME": str(tmp_path)}, check=True)
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("HF_")}
+    environment |= {"HF_ENDPOINT": hub.url, "HF_HOME": str(tmp_path)}
+    subprocess.run([sys.executable, "-c", script], env=environment, check=True)
     subprocess.run(["diff", "--recursive", "--exclude=.cache", "ours", "theirs"], cwd=node.pods, check=True)
 
 
