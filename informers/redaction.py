@@ -39,12 +39,14 @@ _END_OF_USERINFO = re.compile(r".*@(?!sha\d+:)", re.DOTALL)  # in an image refer
 # This pattern matches the query or fragment of a URL, which is redacted. The exception is a query like "?timeout=10s",
 # which the API server appends to the URL of a webhook and which contains no secret.
 _QUERY = re.compile(r"([?#])(?!timeout=\d+s\Z).+", re.DOTALL)
-# "password=", if a secret follows. An empty value, a constant or a reference to a variable may explain an error.
-_PASSWORD = rf"""password=(?=\S)(?!['"]+(?:[\s,)\]]|\Z)|(?:none|true|false)\b|\$[({{]|{re.escape(REDACTED)})"""
+# These values of a password are not redacted, because they are no secrets and may explain an error: an empty string,
+# None, a boolean, and a reference to a variable.
+_NO_SECRET = r"""(?:['"]+|(?:none|true|false)['".]?)(?:[\s,;)\]]|\Z)|\$[({]"""
+_PASSWORD = rf"password=(?=\S)(?!{_NO_SECRET}|{re.escape(REDACTED)})"
 _TOKENS = (  # in each pattern, the first group is kept and the rest of the match is redacted
     re.compile(r"(?i)([?&;][\w-]{0,30}(?:sig|signature|token|key|secret|password|credential)=)[^\s\"'&\\]+"),
-    # A quoted argument of a command, such as '--password=a b', ends at its closing quote. The repeats of these
-    # two patterns are not possessive, because Python 3.11.2 can match one character too many with such a group.
+    # The next two patterns find '--password=a b', which ends at its closing quote, and password=a or password='a b'.
+    # Do not make their groups possessive: Python 3.11.2 can then match one character too many.
     re.compile(rf"""(?i)((['"])[\w.-]{{0,30}}{_PASSWORD})(?:(?!\2)[^\\\n]|\\.)+"""),
     re.compile(rf"""(?i)({_PASSWORD})(?:'(?:[^'\\\n]|\\.)*'|"(?:[^"\\\n]|\\.)*")?\S*"""),
     re.compile(r"(?i)(authorization\W{1,6}(?:b['\"])?(?:bearer|basic) )[^\s\"']+"),

@@ -34,6 +34,7 @@ from informers.redaction import brief_repr, describe_exception, redact, redact_s
         ("Command 'mysql --password=pw db' timed out", "Command 'mysql --password=* db' timed out"),
         ("['mysql', '--password=p w', '--host=db']", "['mysql', '--password=*', '--host=db']"),
         (repr(["--password=p' w", "--password=p'\" w"]), """["--password=*", '--password=*']"""),
+        ("cannot use password=none-shall-pass user=me", "cannot use password=* user=me"),
         ("GET /login?password=pw&user=me", "GET /login?password=*&user=me"),
         ("{'Authorization': 'Bearer pw'}", "{'Authorization': 'Bearer *'}"),
         ("token eyJhbGc.eyJzdWI.c2ln expired", "token * expired"),
