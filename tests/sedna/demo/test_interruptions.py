@@ -38,11 +38,14 @@ def managers(demo: subprocess.Popen[str]) -> list[int]:
 def test_no_manager_outlives_the_demo(number: signal.Signals, code: int, tmp_path: Path) -> None:
     environment = {**os.environ, "TMPDIR": str(tmp_path)}  # a killed demo cannot remove its files
     with subprocess.Popen(DEMO, stdout=subprocess.PIPE, text=True, env=environment) as demo:
-        descriptors = managers(demo)
-        assert demo.stdout is not None
-        assert any("deleting pod" in line for line in demo.stdout)
-        demo.send_signal(number)
-        demo.communicate()
+        try:
+            descriptors = managers(demo)
+            assert demo.stdout is not None
+            assert any("deleting pod" in line for line in demo.stdout)
+            demo.send_signal(number)
+            demo.communicate()
+        finally:
+            demo.kill()  # after a timeout, leaving the block would otherwise wait forever for a demo that hangs
     assert demo.returncode == code
     for descriptor in descriptors:
         assert select.select([descriptor], [], [], 30)[0], "a manager goes on"
