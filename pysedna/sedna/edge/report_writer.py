@@ -169,7 +169,10 @@ def _write_reports(client: Client, kind: str, name: ObjectKey, reports: _Reports
 def _write_status(
     client: Client, kind: str, name: ObjectKey, reports: _Reports, now: str
 ) -> tuple[Mapping[str, Any], Object | None]:
-    """Return the object as it was read, and as it was written. The latter is None if the reports change nothing."""
+    """Read the object, and patch its status with the reports.
+
+    Return the object before and after the patch. If the reports change nothing, the second value is None.
+    """
     resource = client.resource(API_VERSION, kind)
     live = resource.get(name)
     obj, related = live.to_dict(), _LiveObjects(client, name.namespace)
