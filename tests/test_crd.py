@@ -192,7 +192,7 @@ class Node(msgspec.Struct):
         (Either, r"Either\.value: .* does not allow a union"),
         (kind_with(dict[int, str]), r"Page\.spec: .* keys of a dict"),
         (kind_with(complex), r"Page\.spec: .* cannot validate .*complex"),
-        (kind_with(list[kind_with(Part | Node)]), r"Page\.spec\.spec: .*union"),
+        (kind_with(list[kind_with(Part | Node)]), r"Page\.spec\[\]\.spec: .*union"),
         (kind_with(Annotated[int, Meta(ge=1)], 0), r"Page\.spec: the default 0 "),
         (kind_with(Annotated[str, Meta(pattern="^(?!kube-)")]), r"Page\.spec: the pattern is not valid .*\(\?!"),
         (msgspec.defstruct("Page", [("status", Part)]), r"Page\.status: needs a default"),

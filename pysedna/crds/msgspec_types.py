@@ -8,9 +8,7 @@ field.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
-from types import UnionType
-from typing import Any, ClassVar, get_origin, get_type_hints
+from typing import Any, Literal, NotRequired, Required, get_origin
 
 import msgspec
 from msgspec import inspect
@@ -19,8 +17,10 @@ from informers import Json
 from pysedna.crds.descriptions import class_description, field_descriptions
 from pysedna.crds.formats import FORMATS
 from pysedna.crds.patterns import for_server
+from workqueue.type_hints import field_hints, is_recursive, origin_of, unaliased
 
 _Class = inspect.StructType | inspect.DataclassType | inspect.TypedDictType
+_NO_RECURSION = "refers to itself, which a structural schema does not allow"
 _NO_TUPLES = "a structural schema has no tuples of several types; use a list or a struct"
 
 # The types whose schema is always the same. These types are supported only with the constraints that are listed here.
@@ -44,7 +44,7 @@ _FIXED: Sequence[tuple[inspect.Type, Mapping[str, object]]] = (
 
 def json_schema(type_: type) -> Json:
     """Return the schema of a type. If a field has no schema, raise TypeError with the path of that field."""
-    _reject_tuples(type_, type_.__name__, {})
+    _reject_what_crashes_msgspec(type_, type_.__name__, {})
     try:
         info = inspect.type_info(type_)
     except TypeError as error:
@@ -52,55 +52,49 @@ def json_schema(type_: type) -> Json:
     return _schema(info, type_.__name__, ())
 
 
-def _reject_tuples(hint: Any, path: str, seen: dict[int, object]) -> None:
-    """Raise TypeError if the type contains a fixed-length tuple.
+def _reject_what_crashes_msgspec(hint: Any, path: str, seen: dict[int, object]) -> None:
+    """Raise TypeError if the type contains a recursive alias or a fixed-length tuple, neither of which has a schema.
 
-    This check must run before msgspec inspects the type, because msgspec 0.23 segfaults on a union that contains both a
-    fixed-length tuple and a constrained type.
+    msgspec 0.23 overflows the stack on such an alias, and segfaults on a union of such a tuple and a constrained type.
     """
-    origin, arguments = get_origin(hint), getattr(hint, "__args__", ())
-    if id(hint) in seen or origin is ClassVar:
+    if id(hint) in seen:
         return
-    # The dict `seen` holds the type hints that were already checked. It is keyed by `id(hint)`, because a hint might be
-    # unhashable. Storing the hint as the value keeps it alive, so that Python cannot give its id to another object.
+    # A hint might be unhashable. Storing the hint keeps it alive, so that Python cannot give its id to another object.
     seen[id(hint)] = hint
-    if origin is tuple and hasattr(hint, "__args__") and ... not in arguments:
+    hint = unaliased(hint)
+    if is_recursive(hint):
+        raise TypeError(f"{path}: {hint.__name__} {_NO_RECURSION}")
+    if get_origin(hint) is tuple and hasattr(hint, "__args__") and ... not in hint.__args__:
         raise TypeError(f"{path}: {_NO_TUPLES}")
-    base = origin or hint
-    # Follow a `type` alias to its value, a NewType to its supertype, and a TypeVar to its bound.
-    parts = [("", getattr(base, name, None)) for name in ("__value__", "__supertype__", "__bound__")]
-    step = "[]" if isinstance(origin, type) and issubclass(origin, Collection) else ""
-    parts += [(step, argument) for argument in arguments]
-    if isinstance(hint, type):
-        parts += _field_hints(hint)
-    elif isinstance(origin, type) and origin is not UnionType:
-        parts.append(("", origin))
-    for step, part in parts:
-        _reject_tuples(part, path + step, seen)
+    for step, part in _parts(hint):
+        _reject_what_crashes_msgspec(part, path + step, seen)
 
 
-def _field_hints(cls: type) -> list[tuple[str, Any]]:
-    """Return the path segment (such as ".name") and the type of each field of a class."""
-    with suppress(NameError, TypeError):  # if an unresolvable annotation matters, msgspec reports it later
-        if issubclass(cls, msgspec.Struct):
-            return [(f".{field.encode_name}", field.type) for field in msgspec.structs.fields(cls)]
-        return [(f".{name}", hint) for name, hint in get_type_hints(cls).items()]
-    return []
-
-
-def _undecodable_field(type_: Any, seen: tuple[Any, ...]) -> str:
-    """Search `type_` for a field that msgspec cannot decode, and return the path of that field."""
-    if isinstance(type_, type):
-        parts = [(f".{name}", hint) for name, hint in get_type_hints(type_, include_extras=True).items()]
-    else:
-        parts = [("", argument) for argument in getattr(type_, "__args__", ())]
-    for step, part in parts:
+def _undecodable_field(hint: Any, parents: tuple[Any, ...]) -> str:
+    """Search a type for a field that msgspec cannot decode, and return the path of that field."""
+    for step, part in _parts(unaliased(hint)):
         try:
-            inspect.type_info(part)
+            inspect.type_info(part.__args__[0] if get_origin(part) in (Required, NotRequired) else part)
         except TypeError:
-            if part not in seen:
-                return step + _undecodable_field(part, (*seen, type_))
+            if part not in parents:
+                return step + _undecodable_field(part, (*parents, hint))
     return ""
+
+
+def _parts(hint: Any) -> list[tuple[str, Any]]:
+    """Return the types that a type consists of, each with the segment that it adds to a path, such as ".name"."""
+    origin = origin_of(hint)
+    if origin is Literal:
+        return []
+    step = "[]" if isinstance(origin, type) and issubclass(origin, Collection) else ""
+    parts = [(step, argument) for argument in getattr(hint, "__args__", ()) if argument is not ...]
+    if inner := getattr(hint, "__supertype__", None) or getattr(hint, "__bound__", None):  # a NewType or a TypeVar
+        parts.append(("", inner))
+    if isinstance(origin, msgspec.StructMeta):
+        parts += [(f".{field.encode_name}", field.type) for field in msgspec.structs.fields(origin)]
+    elif isinstance(origin, type):
+        parts += [(f".{name}", field) for name, field in field_hints(origin).items()]
+    return parts
 
 
 def _schema(info: inspect.Type, path: str, parents: tuple[type, ...]) -> Json:
@@ -117,7 +111,7 @@ def _schema(info: inspect.Type, path: str, parents: tuple[type, ...]) -> Json:
                 maxItems=info.max_length,
                 uniqueItems=isinstance(info, inspect.SetType | inspect.FrozenSetType),
             )
-        case inspect.DictType():
+        case inspect.DictType() | inspect.FrozenDictType():
             return _keywords(
                 type="object",
                 propertyNames=_schema(info.key_type, path, parents),
@@ -159,9 +153,9 @@ def _scalar(info: inspect.Type, path: str) -> Json:
 
 
 def _object(info: _Class, path: str, parents: tuple[type, ...]) -> Json:
-    cls = get_origin(info.cls) or info.cls
+    cls = origin_of(info.cls)
     if info.cls in parents:
-        raise TypeError(f"{path}: {cls.__name__} refers to itself, which a structural schema does not allow")
+        raise TypeError(f"{path}: {cls.__name__} {_NO_RECURSION}")
     descriptions = field_descriptions(cls)
     properties: Json = {}
     if isinstance(info, inspect.StructType) and info.tag_field:

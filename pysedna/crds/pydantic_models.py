@@ -6,7 +6,7 @@ This module is imported only when a pydantic model is used, so pydantic is not a
 from __future__ import annotations
 
 import re
-from typing import Any, get_args
+from typing import Annotated, Any, get_args, get_origin
 
 import msgspec
 from pydantic import BaseModel
@@ -17,6 +17,7 @@ from informers import Json
 from pysedna.crds.descriptions import field_descriptions
 from pysedna.crds.formats import FORMATS
 from pysedna.crds.patterns import for_server
+from workqueue.type_hints import field_hints, origin_of, unaliased
 
 # Temporary keys with which the class `_Generator` passes information to the function `_inline`. `_Generator` adds the
 # keys to a schema. `_inline` acts on them, because only `_inline` knows the path of the field for an error message.
@@ -58,20 +59,40 @@ class _Generator(GenerateJsonSchema):
     def model_schema(self, schema: Any) -> Json:
         result, descriptions = super().model_schema(schema), field_descriptions(schema["cls"])
         for name, field in schema["cls"].model_fields.items():
-            part = result.get("properties", {}).get(field.alias or name, {})
+            key = field.validation_alias if isinstance(field.validation_alias, str) else name
+            part = result.get("properties", {}).get(key, {})
             if name in descriptions:
                 part.setdefault("description", descriptions[name])
-            if _has_meta(field.annotation):
-                part[_PROBLEM] = "a rule inside the type of a pydantic field; annotate the whole field"
-            for meta in field.metadata:
-                if isinstance(meta, msgspec.Meta):
-                    for rule in (meta.extra_json_schema or {}).get("x-kubernetes-validations", ()):
-                        part.setdefault("x-kubernetes-validations", []).append(rule)
+            _add_rules(part, field.rebuild_annotation())
         return result
 
+    def dataclass_schema(self, schema: Any) -> Json:
+        return _with_rules_of_fields(super().dataclass_schema(schema), schema["cls"])
 
-def _has_meta(annotation: object) -> bool:
-    return isinstance(annotation, msgspec.Meta) or any(map(_has_meta, get_args(annotation)))
+    def typed_dict_schema(self, schema: Any) -> Json:
+        return _with_rules_of_fields(super().typed_dict_schema(schema), schema.get("cls", object))
+
+
+def _with_rules_of_fields(schema: Json, cls: type) -> Json:
+    for name, hint in field_hints(origin_of(cls)).items():
+        _add_rules(schema.get("properties", {}).get(name, {}), hint)
+    return schema
+
+
+def _add_rules(schema: Json, hint: Any) -> None:
+    """Add the CEL rules in a field's type to its schema. pydantic ignores them, because they are msgspec's objects."""
+    hint = unaliased(hint)
+    bare, *metadata = get_args(hint) if get_origin(hint) is Annotated else [hint]
+    if _has_meta(bare):
+        schema[_PROBLEM] = "a rule inside the type of a pydantic field; annotate the whole field"
+    for meta in metadata:
+        if isinstance(meta, msgspec.Meta):
+            for rule in (meta.extra_json_schema or {}).get("x-kubernetes-validations", ()):
+                schema.setdefault("x-kubernetes-validations", []).append(rule)
+
+
+def _has_meta(hint: object) -> bool:
+    return isinstance(hint, msgspec.Meta) or any(map(_has_meta, get_args(unaliased(hint))))
 
 
 def _rust_search(pattern: str, text: str) -> bool:
@@ -99,7 +120,7 @@ def _inline(given: Json, definitions: Json, path: str, parents: tuple[str, ...])
     if "properties" in schema:
         fields = schema["properties"].items()
         schema["properties"] = {name: _inline(part, definitions, f"{path}.{name}", parents) for name, part in fields}
-    for keyword in ("items", "additionalProperties"):
+    for keyword in ("items", "additionalProperties", "propertyNames"):
         if isinstance(schema.get(keyword), dict):
             schema[keyword] = _inline(schema[keyword], definitions, f"{path}[]", parents)
     return schema

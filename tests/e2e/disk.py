@@ -1,8 +1,8 @@
 """Builds the guest's disk: Debian with a kubelet, containerd, and the images of this checkout.
 
 Debian, a compiler and the base images are built once. A change of the checkout repeats only the last step, which builds
-deploy/Dockerfile and writes the disk. No image is pulled: Debian's Python stands in for ``python:3.15-slim``, and
-its PostgreSQL for ``postgres:18``.
+deploy/Dockerfile and writes the disk. No image is pulled: Debian with conda-forge's Python stands in for
+``python:3.15-slim``, and Debian's PostgreSQL for ``postgres:18``.
 """
 
 from __future__ import annotations
@@ -39,7 +39,9 @@ HOST_PACKAGES = {
 }
 """The Debian package of each program that the host needs."""
 
-BASE_PACKAGES = "apt ca-certificates catatonit libstdc++6 python-is-python3 python3-pip python3-venv"
+BASE_PACKAGES = "apt ca-certificates catatonit libstdc++6"
+PYTHON_PACKAGES = "python=3.15 pip"
+"""From conda-forge, because Debian's Python is too old."""
 DATABASE_PACKAGES = "postgresql-17"
 NODE_PACKAGES = """apparmor bpftool containerd containernetworking-plugins curl dbus iproute2 iptables kmod
     linux-image-cloud-amd64 mount openssh-server procps runc systemd-sysv tiny-initramfs tinyproxy-bin udev"""
@@ -93,6 +95,8 @@ def what_is_missing() -> str | None:
     """Say why this machine cannot build or boot the disk."""
     if (platform.system(), platform.machine()) != ("Linux", "x86_64") or os.geteuid() != 0:
         return "the end-to-end tests need root on Linux for x86-64"
+    if shutil.which("micromamba") is None:
+        return "the end-to-end tests need micromamba"
     missing = [package for program, package in HOST_PACKAGES.items() if shutil.which(program) is None]
     return f"the end-to-end tests need more programs: apt install {' '.join(missing)}" if missing else None
 
@@ -118,7 +122,7 @@ def shop_operators() -> dict[str, str]:
 def _build_outdated(programs: Path, report: Callable[[str], None]) -> None:
     recipe = ""
     for name, inputs, build in (
-        ("base", f"{BASE_PACKAGES} {DATABASE_PACKAGES}", _build_base_images),
+        ("base", f"{BASE_PACKAGES} {PYTHON_PACKAGES} {DATABASE_PACKAGES}", _build_base_images),
         ("node", NODE_PACKAGES, partial(_bootstrap, packages=NODE_PACKAGES)),
         ("compiler", COMPILER_PACKAGES, _bootstrap_compiler),
         ("disk", f"{programs} {_digest_of_sources()}", partial(_write_disk, programs=programs)),
@@ -162,16 +166,27 @@ def _bootstrap_compiler(folder: Path) -> None:
 def _build_base_images(folder: Path) -> None:
     debian = folder / "debian"
     _bootstrap(debian, BASE_PACKAGES)
-    _build_image("python:3.15-slim", debian, "FROM scratch", "COPY . /", "ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin")
+    _build_python_image(debian)
     _build_image("pause:1", debian / "usr/bin", "FROM scratch", "COPY catatonit /", 'CMD ["/catatonit", "-P"]')
-    _build_image(
-        "numpy:1", GUEST, "FROM python:3.15-slim", "RUN pip install --no-cache-dir --break-system-packages numpy"
-    )
+    _build_image("numpy:1", GUEST, "FROM python:3.15-slim", "RUN python -m pip install --no-cache-dir numpy")
     shutil.rmtree(debian)
     _bootstrap(debian, DATABASE_PACKAGES)
     path = "ENV PATH=/usr/lib/postgresql/17/bin:/usr/sbin:/usr/bin"
     _build_image("postgresql:17", debian, "FROM scratch", "COPY . /", path)
     shutil.rmtree(debian)
+
+
+def _build_python_image(debian: Path) -> None:
+    where = [f"--prefix={debian}/opt/python", "--relocate-prefix=/opt/python", "--always-copy"]
+    _run("micromamba", "create", "--quiet", "--yes", "--channel=conda-forge", *where, *PYTHON_PACKAGES.split())
+    _build_image(
+        "python:3.15-slim",
+        debian,
+        "FROM scratch",
+        "COPY . /",
+        "ENV PATH=/opt/python/bin:/usr/sbin:/usr/bin SSL_CERT_FILE=/etc/ssl/certs/ca-certificates.crt",
+        "RUN python -m compileall -q /opt/python/lib/python3.15",
+    )
 
 
 def _write_disk(folder: Path, programs: Path) -> None:

@@ -9,11 +9,13 @@ import dataclasses
 import re
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
-from typing import Annotated, Any, get_args, get_origin, get_type_hints
+from types import NoneType
+from typing import Any, get_args
 
 import msgspec
 
 from informers import Json
+from workqueue.type_hints import alternatives, field_hints, origin_of
 
 _IN_EVERY_KIND = ("apiVersion", "api_version", "kind", "metadata")
 # If a class inherits a field from one of the packages below, we do not report that the CRD lacks the field. The fields
@@ -31,18 +33,23 @@ def mismatches(cls: type, schema: Json) -> list[str]:
 
 
 def _compare(hint: Any, schema: Json, path: str) -> Iterator[str]:
-    origin, arguments = get_origin(hint), get_args(hint)
-    if origin is None and isinstance(hint, type):
-        yield from _compare_fields(hint, schema, path)
-    elif isinstance(origin, type) and issubclass(origin, Mapping):
-        if arguments and isinstance(values := schema.get("additionalProperties"), dict):
+    """Compare each member of a union such as ``A | B``, and report on the member that matches the schema best."""
+    members = (member for member in alternatives(hint) if member is not NoneType)
+    yield from min((list(_compare_member(member, schema, path)) for member in members), key=len, default=[])
+
+
+def _compare_member(hint: Any, schema: Json, path: str) -> Iterator[str]:
+    origin, arguments = origin_of(hint), get_args(hint)
+    if not isinstance(origin, type):
+        return
+    if arguments and issubclass(origin, Mapping):
+        if isinstance(values := schema.get("additionalProperties"), dict):
             yield from _compare(arguments[-1], values, f"{path}[]")
-    elif isinstance(origin, type) and issubclass(origin, Collection):
-        if arguments and "items" in schema:
+    elif arguments and issubclass(origin, Collection):
+        if "items" in schema:
             yield from _compare(arguments[0], schema["items"], f"{path}[]")
-    else:  # for a union such as `A | B`, check each type, and report on the type that matches the schema best
-        members = [each for each in (arguments[:1] if origin is Annotated else arguments) if each is not type(None)]
-        yield from min((list(_compare(member, schema, path)) for member in members), key=len, default=[])
+    else:
+        yield from _compare_fields(origin, schema, path)
 
 
 def _compare_fields(cls: type, schema: Json, path: str) -> Iterator[str]:
@@ -67,9 +74,9 @@ def _fields(cls: type) -> list[tuple[str, str, Any]]:
     with suppress(NameError):  # an annotation that cannot be resolved is reported later, when an object is decoded
         if issubclass(cls, msgspec.Struct):
             return [(field.name, field.encode_name, field.type) for field in msgspec.structs.fields(cls)]
-        if dataclasses.is_dataclass(cls):
-            hints = get_type_hints(cls)
-            return [(field.name, field.name, hints[field.name]) for field in dataclasses.fields(cls)]
+    if dataclasses.is_dataclass(cls):
+        hints = field_hints(cls)
+        return [(field.name, field.name, hints[field.name]) for field in dataclasses.fields(cls)]
     pydantic_fields = getattr(cls, "model_fields", {})
     return [(name, field.alias or name, field.annotation) for name, field in pydantic_fields.items()]
 
