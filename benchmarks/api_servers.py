@@ -3,8 +3,6 @@
 The cluster's own API server is never disturbed, so the benchmark can use that server to edit and observe objects.
 """
 
-from __future__ import annotations
-
 import json
 import ssl
 import tempfile

@@ -3,8 +3,6 @@
 The benchmark in failover.py uses these requests for its figures, and to check that each scene really took place.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from urllib.parse import parse_qsl, urlsplit

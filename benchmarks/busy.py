@@ -1,7 +1,5 @@
 """Do the informers and the leader election keep up while a thread of the same process computes?"""
 
-from __future__ import annotations
-
 import statistics
 import time
 from functools import partial

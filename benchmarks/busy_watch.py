@@ -1,7 +1,5 @@
 """How soon an operator reacts to one edit while the watch that delivers the edit is busy with other objects."""
 
-from __future__ import annotations
-
 import statistics
 import threading
 import time

@@ -1,7 +1,5 @@
 """The chart of the README: the operators with and without a delay as bars, legible on light and on dark pages."""
 
-from __future__ import annotations
-
 import statistics
 from pathlib import Path
 

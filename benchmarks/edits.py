@@ -3,8 +3,6 @@
 The edits and the observation use the cluster's own API server, so they are not affected by the scenes in failover.py.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import threading

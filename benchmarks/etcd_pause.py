@@ -1,7 +1,5 @@
 """A scene of failover.py: etcd pauses while an operator with hundreds of watches leads."""
 
-from __future__ import annotations
-
 import time
 
 import audit

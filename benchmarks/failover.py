@@ -4,8 +4,6 @@ Each scene starts new operators, which run side by side and so experience the sa
 the operators would show short delays. So each scene checks that it took place, and raises RuntimeError otherwise.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -84,7 +82,7 @@ The benchmark waits at most {timing.longest_delay} s for a status, so that figur
 A run fails if a scene did not take place as described, for example if an operator received no 429.
 """
 
-Results = dict[str, Figures]
+type Results = dict[str, Figures]
 """The figures of a scene, by row."""
 
 

@@ -1,7 +1,5 @@
 """How long a new object waits while its operator works off the backlog of another namespace."""
 
-from __future__ import annotations
-
 import time
 from functools import partial
 

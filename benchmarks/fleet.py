@@ -3,8 +3,6 @@
 The real controllers of Deployments and ReplicaSets run. The benchmark plays the kubelets.
 """
 
-from __future__ import annotations
-
 import statistics
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """How pysedna's CPU time grows with the index functions of a cache, the entries of a status and the pods of a job."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import lists

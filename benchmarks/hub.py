@@ -1,7 +1,5 @@
 """A hub with 500 members: how fast it connects, what idle members cost, and whether bad members delay the others."""
 
-from __future__ import annotations
-
 import base64
 import os
 import re

@@ -3,8 +3,6 @@
 Each program prints a line for each reconcile. The benchmark writes the statuses of the pods, as their kubelets would.
 """
 
-from __future__ import annotations
-
 import statistics
 import time
 from collections.abc import Callable

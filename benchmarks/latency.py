@@ -1,7 +1,5 @@
 """The operators of operators.py with the API server 10 ms away, as in a cluster, and with two or ten children."""
 
-from __future__ import annotations
-
 import re
 import statistics
 import tempfile

@@ -4,8 +4,6 @@ As in haproxy's default configuration, a server that fails its health checks get
 connections stay open.
 """
 
-from __future__ import annotations
-
 import csv
 import socket
 import tempfile

@@ -1,7 +1,5 @@
 """The leader election of the official Python client, `kubernetes`, against that of pysedna."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import two_leaders

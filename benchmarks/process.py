@@ -1,7 +1,5 @@
 """A contender's process, observed from outside in the same way for every language. Linux only."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -4,8 +4,6 @@ Everything is kept in ~/.cache/pysedna/benchmarks, under a name that depends on 
 contenders in Python get the same interpreter: Python 3.15, from the PATH or from conda-forge.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import re

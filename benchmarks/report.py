@@ -1,7 +1,5 @@
 """Tables of measurements: rows take turns for some rounds, and the result is Markdown."""
 
-from __future__ import annotations
-
 import math
 import statistics
 import sys
@@ -11,7 +9,7 @@ import traceback
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-Figures = dict[str, float]
+type Figures = dict[str, float]
 """One round of one row, by column."""
 
 
@@ -110,5 +108,8 @@ def grid(header: list[str], rows: list[list[str]]) -> str:
     """Return a table in Markdown, with the first column aligned to the left."""
     widths = [max(3, *map(len, cells)) for cells in zip(header, *rows, strict=True)]
     rule = ["-" * widths[0], *("-" * (width - 1) + ":" for width in widths[1:])]
-    lines = ([first.ljust(widths[0]), *map(str.rjust, others, widths[1:])] for first, *others in (header, rule, *rows))
+    lines = (
+        [first.ljust(widths[0]), *map(str.rjust, others, widths[1:], strict=False)]
+        for first, *others in (header, rule, *rows)
+    )
     return "\n".join(f"| {' | '.join(cells)} |" for cells in lines)

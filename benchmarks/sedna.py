@@ -1,7 +1,5 @@
 """What the Sedna manager needs to get federated jobs running, to replace a deleted worker, and for a large job."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial

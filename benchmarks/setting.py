@@ -1,7 +1,5 @@
 """What every table is measured with."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from cluster import Cluster

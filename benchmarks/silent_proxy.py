@@ -1,7 +1,5 @@
 """A TCP proxy in front of the API server that can stop forwarding, as a load balancer does when it hangs."""
 
-from __future__ import annotations
-
 import re
 import selectors
 import socket

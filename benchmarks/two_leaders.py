@@ -5,8 +5,6 @@ when its elector has ended the work. A broken run would also show no overlap, so
 the leadership did not pass from the first candidate to the second during the silence.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 import time

@@ -3,8 +3,6 @@
 The benchmark sends the requests itself, as an API server would, and checks the patch in every response.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import ssl

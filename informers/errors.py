@@ -48,8 +48,6 @@ Every `RequestError` has two flags. `retriable` says whether the same call might
 False for reads. It is also False if the server's response shows that the write was not applied.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, ClassVar

@@ -6,8 +6,6 @@ escape, so it is not possible to list every escaped form of a value. Instead, th
 a time, and maps the position of each match back to the original text.
 """
 
-from __future__ import annotations
-
 import html
 import json
 import re

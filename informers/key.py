@@ -4,10 +4,8 @@ Queues, indexes, tombstones, errors and log messages refer to objects by key. As
 is ``namespace/name``, or ``name`` for cluster-scoped objects.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
-from typing import Annotated, Any, NamedTuple, Protocol, TypeAlias
+from typing import Annotated, Any, NamedTuple, Protocol
 
 from informers.redaction import brief_repr
 from informers.support.arguments import checked
@@ -72,7 +70,7 @@ def _has_key(value: object) -> bool:
 
 _KEY = Rule('an ObjectKey, "namespace/name", or an object with a metadata.name', _has_key)
 
-KeyLike: TypeAlias = Annotated[ObjectKey | str | tuple[str, str] | Mapping[str, Any] | Model, _KEY]
+type KeyLike = Annotated[ObjectKey | str | tuple[str, str] | Mapping[str, Any] | Model, _KEY]
 """An `ObjectKey`, the string form of a key, a (namespace, name) pair, or an object whose metadata gives the key."""
 
 

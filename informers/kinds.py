@@ -1,7 +1,5 @@
 """`GroupVersionKind`, and constants for common built-in kinds."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -5,7 +5,7 @@ no thread. Requests are counted as they complete. `prometheus_client` is not imp
 instantiated.
 """
 
-from __future__ import annotations
+from __future__ import annotations  # lets `inspect.signature` work although prometheus_client is imported late
 
 import threading
 import weakref
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 __all__ = ["InformerMetricsProvider", "PrometheusEventMetrics", "PrometheusInformerMetrics", "PrometheusRequestMetrics"]
 
-_Labels = tuple[str, ...]
+type _Labels = tuple[str, ...]
 
 # Only the last 15 digits of a resourceVersion are exported, as in client-go, because a Prometheus value is a float64,
 # which represents 15 decimal digits exactly.

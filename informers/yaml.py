@@ -11,8 +11,6 @@ may be a kubeconfig or a Secret.
 The values of valid JSON come from a JSON decoder, because the YAML parser would change some characters in strings.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import math
@@ -30,7 +28,7 @@ from informers.support.arguments import checked
 
 __all__ = ["dump", "load", "load_all"]
 
-FieldPath = tuple[str | int, ...]
+type FieldPath = tuple[str | int, ...]
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # PyYAML can be built without libyaml
 _TAG = "tag:yaml.org,2002:"
@@ -123,7 +121,7 @@ def load_documents(text: str | bytes, *, strict: bool = False) -> Iterator[Docum
 def _documents(text: str | bytes, options: _Options) -> Iterator[Document]:
     try:
         value = msgspec.json.Decoder(float_hook=_resolve).decode(text)
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeError, RecursionError:
         value = None
     if value is not None:
         yield Document(value, _json_lines(text, options) if options.has_lines else {(): 1})
@@ -133,7 +131,7 @@ def _documents(text: str | bytes, options: _Options) -> Iterator[Document]:
     except yaml.MarkedYAMLError as error:
         line = error.problem_mark.line + 1 if error.problem_mark else 1
         raise YAMLError(error.problem or "syntax error", line) from None
-    except (yaml.reader.ReaderError, UnicodeError):
+    except yaml.reader.ReaderError, UnicodeError:
         raise YAMLError("expected UTF-8 text without control characters", 1) from None
 
 

@@ -4,8 +4,6 @@ While a process waits to become the leader, its watches can stall without an err
 would miss work, or undo what the previous leader did.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Sequence

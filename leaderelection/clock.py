@@ -8,8 +8,6 @@ is in one long wait would therefore wake up after its deadline. To avoid that, c
 `WAKE_INTERVAL` seconds at a time, and read this clock after each wait.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 

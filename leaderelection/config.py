@@ -16,8 +16,6 @@ a pause and act after another process has taken over. The only protection is fen
 the leaders write to rejects the writes of former leaders.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

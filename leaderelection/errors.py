@@ -12,8 +12,6 @@ ElectionError
     └── LockConflict     the write was rejected and not applied: the lock has changed or was deleted
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 __all__ = [

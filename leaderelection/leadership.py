@@ -1,7 +1,5 @@
 """`Leadership`: tells the leader's worker when to stop and whether it may still act, and holds a fencing token."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass
 from enum import StrEnum

@@ -3,7 +3,7 @@
 `prometheus_client` is imported only when a `PrometheusElectorMetrics` is created.
 """
 
-from __future__ import annotations
+from __future__ import annotations  # lets `inspect.signature` work although prometheus_client is imported late
 
 from typing import TYPE_CHECKING, Protocol
 

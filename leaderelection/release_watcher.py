@@ -5,8 +5,6 @@ acquire the lock, which starts by reading the lock again. If the lock cannot be 
 release at its next regular attempt.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """`Reporter`: reports an elector's activity through callbacks, metrics and log messages."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from functools import partial

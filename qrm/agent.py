@@ -4,8 +4,6 @@ A backend makes the kernel follow the OOM priorities of pods. In a synchronizati
 every backend.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

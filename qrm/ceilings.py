@@ -5,8 +5,6 @@ be trusted. Each namespace therefore has a ceiling, which is set in the options 
 an administrator can change those options. The function `qrm.qos.priority_of` enforces the ceilings.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

@@ -9,8 +9,6 @@ A sandboxed runtime, such as gVisor or Kata, does not put the processes into the
 elsewhere in the pod's cgroup. This module recognises the pod's cgroup by the UID in its name.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

@@ -4,8 +4,6 @@ An init function provides the BPF map of priorities. An enhancement handler runs
 from Katalyst's resource manager. Register both before the agent starts.
 """
 
-from __future__ import annotations
-
 import enum
 import inspect
 import logging
@@ -14,7 +12,7 @@ import time
 from collections import Counter, deque
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from qrm.bpf import HashMap, MapConfig, register_init
 
@@ -28,7 +26,7 @@ WAIT_SECONDS = 2.0
 MAX_BACKLOG = 1000
 """The most unfinished calls that one handler can have. Further calls are dropped."""
 
-Handler: TypeAlias = Callable[[Any, Any, Any], object]
+type Handler = Callable[[Any, Any, Any], object]
 """A function that is called as `handler(context, request, allocations)`. See `HandlerRegistry.register`."""
 
 

@@ -8,8 +8,6 @@ QrmError
 └── BpfError             (also OSError)     a BPF call failed, or libbpf is missing
 """
 
-from __future__ import annotations
-
 __all__ = [
     "BpfError",
     "InvalidOomPriority",

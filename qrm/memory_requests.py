@@ -4,8 +4,6 @@ An in-place resize changes the spec even if the node rejects the resize. The spe
 never granted, so this module reads the requests from the pod's status wherever the status has them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

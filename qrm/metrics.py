@@ -1,7 +1,5 @@
 """Prometheus metrics of this package. The only module that imports `prometheus_client`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
 

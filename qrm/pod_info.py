@@ -1,7 +1,5 @@
 """`PodInfo`: a `Pod`, together with the details that matter for its eviction."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Self

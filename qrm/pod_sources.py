@@ -1,7 +1,5 @@
 """Where the agent gets the pods of its node from: the API server, or a file."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

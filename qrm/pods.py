@@ -1,7 +1,5 @@
 """`Pod`: what this package knows about a pod on the node."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Self

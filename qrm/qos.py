@@ -7,8 +7,6 @@ while the webhook was down.
 Each QoS level has a band, which is the range of priorities that pods of that level may ask for.
 """
 
-from __future__ import annotations
-
 import enum
 import json
 import re

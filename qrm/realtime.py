@@ -7,8 +7,6 @@ Two things could delay the agent. It might have to wait for a CPU. It might also
 because the kernel drops such pages from memory before it resorts to a kill. This module prevents both delays.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import logging

@@ -5,8 +5,6 @@ whole pods, a tenant could push the agent over its memory limit. Trimming the po
 would be too late, because that function runs only after the whole list of pods has arrived.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tells an upgrade of the agent's DaemonSet from its removal. In both cases, the agent just receives SIGTERM."""
 
-from __future__ import annotations
-
 import logging
 
 from informers import Client, ForbiddenError, InformersError, NotFoundError, ObjectKey, UnauthorizedError

@@ -4,8 +4,6 @@ python -m tests.pictures status-page      # needs Chromium
 python -m tests.pictures oom-priorities   # needs root
 """
 
-from __future__ import annotations
-
 import io
 import re
 import subprocess

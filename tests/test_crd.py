@@ -1,7 +1,5 @@
 """`crd`: from a Python type to a CustomResourceDefinition."""
 
-from __future__ import annotations
-
 import enum
 import json
 import re

@@ -3,8 +3,6 @@
 A scenario yields the text that it has produced. The test adds the log, at level DEBUG, and the standard streams.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import logging
@@ -268,7 +266,7 @@ def sedna_manager(folder: Path) -> Iterator[str]:
         assert "invalid URL" in text
 
 
-Leaks = Callable[[Iterator[str]], list[str]]
+type Leaks = Callable[[Iterator[str]], list[str]]
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """State, keys and kubeconfigs are private, and are refused if another user could have planted them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -17,7 +15,7 @@ from qrm.plugin.state_file import StateFile as AgentStateFile
 
 NOBODY = 65534
 REFUSED = (PermissionError, StateFileError, DirectoryError)
-Writer = Callable[[Path], object]
+type Writer = Callable[[Path], object]
 
 
 def cluster_state(path: Path) -> None:

@@ -1,7 +1,5 @@
 """Copies of an owner's children in another namespace do not affect the owner, and the operator leaves them alone."""
 
-from __future__ import annotations
-
 import copy
 import runpy
 from collections.abc import Callable, Sequence

@@ -17,8 +17,6 @@ has a fake clock, and a state machine that can test any work queue. The queues n
             print(key)
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from workqueue.clock import Clock, MonotonicClock

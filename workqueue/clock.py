@@ -5,7 +5,7 @@ clock that is passed in, so that tests can substitute `workqueue.testing.FakeClo
 `Clock` protocol, because a fake clock must wake up the waiting threads when a test advances it.
 """
 
-from __future__ import annotations
+from __future__ import annotations  # lets `inspect.signature` work although asyncio is imported late
 
 import math
 import threading

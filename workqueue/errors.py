@@ -8,8 +8,6 @@ WorkQueueError
 └── UnknownItem      the item is neither queued nor being processed (also KeyError)
 """
 
-from __future__ import annotations
-
 __all__ = ["NotProcessing", "ShutDown", "GetTimeout", "UnhashableItem", "UnknownItem", "WorkQueueError"]
 
 

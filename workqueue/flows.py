@@ -5,15 +5,10 @@ A queue without a `flow` function keeps these items in a `Fifo`. A queue with a 
 virtual time. The API server's Priority and Fairness shares its own capacity among flows in a similar way.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import OrderedDict
 from collections.abc import Hashable
 from dataclasses import dataclass, field
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 TURN_COST = 0.003
 """Seconds that a flow is charged for each of its turns, in addition to the duration of the run.
@@ -28,7 +23,7 @@ The limit rises to the flow's longest run, because a flow whose runs are all tha
 """
 
 
-class Fifo(Generic[T]):
+class Fifo[T]:
     """Items in the order in which they were added. It has the methods of `FairQueue`, and ignores the flows."""
 
     def __init__(self) -> None:
@@ -54,13 +49,13 @@ class Fifo(Generic[T]):
 
 
 @dataclass(slots=True)
-class _Flow(Generic[T]):
+class _Flow[T]:
     used: float  # seconds of worker time, counted from the virtual time at which the flow appeared
     charge_limit: float = MAX_FIRST_CHARGE
     items: OrderedDict[T, None] = field(default_factory=OrderedDict)
 
 
-class FairQueue(Generic[T]):
+class FairQueue[T]:
     """Items in flows. The flow that has used the least worker time is next, and equals take turns.
 
     The *virtual time* is the time that the most recently served flow had used when its turn came. A new flow starts one

@@ -6,21 +6,17 @@ function, which fixes the child's copy of the object. The registry of these func
 the whole process, and because Python cannot unregister a fork handler.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Callable
 from contextlib import ExitStack
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakKeyDictionary
-
-T = TypeVar("T")
 
 _repairs: WeakKeyDictionary[Any, Callable[[Any], None]] = WeakKeyDictionary()
 
 
-def after_fork(owner: T, repair: Callable[[T], None]) -> None:
+def after_fork[T](owner: T, repair: Callable[[T], None]) -> None:
     """Call ``repair(owner)`` in every child process that is forked while `owner` exists.
 
     Each owner has only one repair function, so a second registration replaces the first.

@@ -5,7 +5,7 @@ the queue's `statistics()` at each scrape, so they cost nothing between scrapes.
 when a `PrometheusQueueMetrics` is created.
 """
 
-from __future__ import annotations
+from __future__ import annotations  # lets `inspect.signature` work although prometheus_client is imported late
 
 import threading
 import weakref

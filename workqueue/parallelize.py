@@ -1,7 +1,5 @@
 """`parallelize`: process a known number of independent pieces of work on several threads."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 

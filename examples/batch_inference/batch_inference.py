@@ -10,8 +10,6 @@ The job has the fields, retries and limits of a Kubernetes Job, waits for its Mo
 workers when its spec changes.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

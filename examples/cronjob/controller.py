@@ -10,8 +10,8 @@ from lightkube.models.meta_v1 import ObjectMeta
 
 from pysedna import AdmissionRequest, Context, CustomResource, Manager, Owns, Result, Status, TerminalError, crd
 
-Count = Annotated[int, msgspec.Meta(ge=0)]
-Field = Annotated[str, msgspec.Meta(pattern=r"^[!-~]+$")]  # ASCII without white space
+type Count = Annotated[int, msgspec.Meta(ge=0)]
+type Field = Annotated[str, msgspec.Meta(pattern=r"^[!-~]+$")]  # ASCII without white space
 
 
 class CommonSpec(msgspec.Struct, rename="camel"):

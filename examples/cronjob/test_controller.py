@@ -17,7 +17,7 @@ DAY = timedelta(days=1)
 # After these, the history is meant to differ: a Job is not run again, and a run that was missed is not made up for.
 CHANGES_HISTORY = ["delete-child", "recreate", "down:*+", "lag:*+:*"]
 EXAMPLE_BUDGET, SCENARIO_BUDGET = (20_000, 20_000) if os.environ.get("ALL_FAULTS") else (1500, 500)
-Step = Callable[[FakeClient], object]
+type Step = Callable[[FakeClient], object]
 
 
 def create(**spec: object) -> Step:

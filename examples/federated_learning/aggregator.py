@@ -1,7 +1,5 @@
 """The aggregation worker. In each round, it waits for the weights of all trainers and computes their average."""
 
-from __future__ import annotations
-
 import io
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer

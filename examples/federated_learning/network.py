@@ -1,7 +1,5 @@
 """A small neural network with one hidden layer. Replace it with your own model."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

@@ -4,8 +4,6 @@ Three factories measure their machines, and want to tell six kinds of faults apa
 kinds.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

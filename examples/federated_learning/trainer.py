@@ -1,7 +1,5 @@
 """A training worker. Its data stay on its node: only the weights of the network go to the aggregator."""
 
-from __future__ import annotations
-
 import io
 import time
 from urllib.request import urlopen

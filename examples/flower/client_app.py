@@ -1,7 +1,5 @@
 """The ClientApp. The SuperNode of each training worker runs it, with the environment of that worker."""
 
-from __future__ import annotations
-
 import numpy as np
 from flwr.app import ArrayRecord, Context, Message, MetricRecord, RecordDict
 from flwr.clientapp import ClientApp

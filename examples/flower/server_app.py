@@ -1,7 +1,5 @@
 """The ServerApp. It runs in the aggregation worker, averages the weights of all trainers, and saves the model."""
 
-from __future__ import annotations
-
 import numpy as np
 from flwr.app import ArrayRecord, Context
 from flwr.serverapp import Grid, ServerApp

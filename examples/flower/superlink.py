@@ -1,7 +1,5 @@
 """The aggregation worker: starts a SuperLink, runs the Flower app in this folder once, and exits with its result."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

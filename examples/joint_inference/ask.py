@@ -1,7 +1,5 @@
 """Sends the test data to the edge worker: python ask.py ADDRESS TEST_DATA, such as 127.128.0.9 test.npz."""
 
-from __future__ import annotations
-
 import json
 import sys
 from urllib.request import urlopen

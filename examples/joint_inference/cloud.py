@@ -1,7 +1,5 @@
 """The cloud worker: answers what the small model is unsure about. It speaks the protocol of Sedna's library."""
 
-from __future__ import annotations
-
 import json
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 

@@ -1,7 +1,5 @@
 """The edge worker: a small model that asks the big one about the examples that it is unsure about."""
 
-from __future__ import annotations
-
 import json
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from urllib.request import Request, urlopen

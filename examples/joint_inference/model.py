@@ -1,7 +1,5 @@
 """The model of a worker: the network that examples/federated_learning trains."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

@@ -4,8 +4,6 @@ The cloud worker is any server of that API. This one runs its model itself, beca
 token, which `transformers serve` does not return.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import threading

@@ -3,8 +3,6 @@
 With --serve, it only starts the service, and keeps it running for your own questions.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import logging

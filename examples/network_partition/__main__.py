@@ -3,8 +3,6 @@
 The exit code is 0 if all checks pass, 1 if a check fails, 2 if the demo cannot start, and 130 after Ctrl-C.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 

@@ -7,8 +7,6 @@ that only the leader may do. The tests also send commands to standard input, one
 - ``clock 3600`` moves the wall clock of the process forward by 3600 seconds.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import threading

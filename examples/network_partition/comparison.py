@@ -6,8 +6,6 @@ measurement therefore agree if both are in the range that these delays allow. On
 is extended by the stalls that the processes have logged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

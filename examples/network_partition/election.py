@@ -3,8 +3,6 @@
 This module connects `network`, `process` and `log`. The demo and the tests decide which faults happen, and when.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterable

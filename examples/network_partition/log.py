@@ -4,8 +4,6 @@ All processes run on one machine and read the same clock, so the times of their 
 writes with a `Log`, and the program that controls the election follows the file with a `Reader`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import threading

@@ -3,8 +3,6 @@
 This module only runs the processes. The module `comparison` decides whether they behaved correctly.
 """
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Callable
 from contextlib import closing

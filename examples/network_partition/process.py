@@ -3,8 +3,6 @@
 These programs exit when their standard input is closed, so they do not outlive their parent, even if it is killed.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

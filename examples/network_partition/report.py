@@ -3,8 +3,6 @@
 The charts are drawn by the code that draws them for `pysedna simulate`.
 """
 
-from __future__ import annotations
-
 from examples.network_partition.comparison import Comparison
 from examples.network_partition.log import Entry
 from leaderelection.sim.text import chart, legend

@@ -3,8 +3,6 @@
 The cluster keeps its objects in a file, so the tests can kill the server and start it again.
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import suppress
 from unittest import mock

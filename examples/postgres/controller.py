@@ -31,7 +31,7 @@ SECRET = ("v1", "Secret")
 # deletion of a namespace would remove the Secret while `finalize` still needs it.
 SERVER = ObjectKey("postgres-system", "server")
 POLL_SECONDS, RETRY_SECONDS = 60.0, 10.0
-Connection = psycopg.AsyncConnection[tuple[Any, ...]]
+type Connection = psycopg.AsyncConnection[tuple[Any, ...]]
 
 
 class PostgresRoleSpec(msgspec.Struct, rename="camel"):

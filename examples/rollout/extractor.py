@@ -1,7 +1,5 @@
 """The worker of each site: loads a model, and uses the model to turn the pixels of a picture into features."""
 
-from __future__ import annotations
-
 import json
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path

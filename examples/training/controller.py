@@ -26,7 +26,7 @@ RESULT = "example.com/result"  # an annotation of a finished job, because a rest
 PORT = 29500
 MAX_BYTES = 4_000_000  # for all pods of a job, so that one user cannot use up the operator's memory
 FINISHED = ("Succeeded", "Failed")
-Count = Annotated[int, msgspec.Meta(ge=0, le=2**31 - 1)]
+type Count = Annotated[int, msgspec.Meta(ge=0, le=2**31 - 1)]
 
 
 class TrainingJobSpec(msgspec.Struct, rename="camel"):

@@ -18,7 +18,7 @@ NEVER_READY = ["unreached"]  # a job that has not succeeded is not Ready, and th
 LATE_PODS = ["late-write:*+", "old-leader"]  # a pod of the previous run appears, and is deleted at once
 # These faults restart a training after a step has ended one of its pods, or before the operator has seen that end.
 RESTARTS = ["delete-child", "lag:*+:*", "relist:*+:*"]
-Step = Callable[[FakeClient], object]
+type Step = Callable[[FakeClient], object]
 
 
 def job(**spec: object) -> dict[str, Any]:

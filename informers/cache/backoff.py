@@ -9,8 +9,6 @@ way to reset the backoff, besides two minutes without failures: requests succeed
 For example, if the most recent wait was 20 s and requests then succeed for 25 s, the next wait is short again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

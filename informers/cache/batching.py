@@ -14,8 +14,6 @@ such a chain. So after a rest in which few events have arrived, the reflector ob
 and only then decides again.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ A change reaches a column in two steps. `compute` calls the user's function and 
 `apply` stores the results, and cannot fail. The classes are not thread-safe.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
@@ -16,8 +14,8 @@ from informers.key import ObjectKey
 from informers.objects.object import Object
 from informers.redaction import brief_repr
 
-IndexFunction = Callable[[Object], Iterable[str]]
-Change = tuple[ObjectKey, Object | None]
+type IndexFunction = Callable[[Object], Iterable[str]]
+type Change = tuple[ObjectKey, Object | None]
 
 ABSENT: Final = object()
 """The result for an object that is left out of a column, because it was removed or because the function has raised."""

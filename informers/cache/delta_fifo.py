@@ -8,8 +8,6 @@ The method `replace` takes a complete list of objects, and atomically queues the
 list. The method first queues a deletion (a *tombstone*) for each object that is missing from the list.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
@@ -69,9 +67,9 @@ class Delta(msgspec.Struct, frozen=True, gc=False):
         return self.object.key
 
 
-Deltas = tuple[Delta, ...]
-Transform = Callable[[Object], Object]
-_Entries = dict[ObjectKey, Delta | list[Delta]]
+type Deltas = tuple[Delta, ...]
+type Transform = Callable[[Object], Object]
+type _Entries = dict[ObjectKey, Delta | list[Delta]]
 
 
 class KnownObjects(Protocol):

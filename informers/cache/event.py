@@ -1,7 +1,5 @@
 """`Event`: a change of an object, as delivered to handlers."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 import msgspec

@@ -6,8 +6,6 @@ error, in its `reason`, or only in its message. This module is the only place th
 I/O.
 """
 
-from __future__ import annotations
-
 import logging
 from dataclasses import dataclass
 from enum import Enum

@@ -4,8 +4,6 @@ If an object was deleted and re-created without the watch noticing, handlers get
 that are older than the cached object are dropped. After a relist, unchanged objects cause no event.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from informers.cache.delta_fifo import Delta, Deltas, DeltaType, Tombstone

@@ -1,7 +1,5 @@
 """`InformerStatus` and `ReflectorStatus`: immutable snapshots for health checks, messages and metrics."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """`wait_for_sync`: waits until several informers have synced, and reports which have not, and why."""
 
-from __future__ import annotations
-
 import copy
 import logging
 import threading

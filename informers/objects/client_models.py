@@ -4,16 +4,12 @@ Since release 37 of the official client, its models are pydantic classes. In ear
 classes with an `openapi_types` table. The async clients have their own copies of the classes.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from importlib import import_module
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
-
-S = TypeVar("S")
 
 _PACKAGES = ("kubernetes.client", "kubernetes.aio.client", "kubernetes_asyncio.client")
 # The class name of a model contains the version and the kind, as in "V1Pod". If two API groups would have the same
@@ -74,7 +70,7 @@ def official_kind(name: str) -> tuple[str, str] | None:
     return None
 
 
-def model_builder(cls: type[S]) -> Callable[[dict[str, Any]], S] | None:
+def model_builder[S](cls: type[S]) -> Callable[[dict[str, Any]], S] | None:
     """Return a function that creates an instance of `cls` from plain data, or None if `cls` is not a model class."""
     # Create the official client's models with `from_dict`. Unlike `model_validate`, `from_dict` skips unknown fields.
     if hasattr(cls, "openapi_types"):
@@ -93,7 +89,7 @@ class _Response:
         self.data = data
 
 
-def _deserialize(cls: type[S], data: dict[str, Any]) -> S:
+def _deserialize[S](cls: type[S], data: dict[str, Any]) -> S:
     """Create an instance of a model class that cannot deserialize itself, with the `ApiClient` of the same package."""
     package = import_module(next(filter(None, map(client_package, cls.__mro__)), _PACKAGES[0]))
     # Skip the constructor, which creates a connection pool, and in an async client needs a running event loop.

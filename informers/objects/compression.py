@@ -9,8 +9,6 @@ An `Object` must never refer to a `Compression`, because that would create a ref
 does not track `Object` instances, so it could not free the cycle.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable, Hashable, Sequence
@@ -21,7 +19,7 @@ from informers.objects.codec import Codec
 from informers.objects.object import Object, compress, memory_size
 from workqueue.fork import after_fork
 
-Compress = Callable[[Sequence[Object]], None]
+type Compress = Callable[[Sequence[Object]], None]
 
 # The most recently received objects stay uncompressed, up to this many bytes in total. The limit is low so that an
 # object is compressed soon, while its JSON is in the CPU's caches. Compressing the object later would be slower.

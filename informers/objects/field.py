@@ -1,7 +1,5 @@
 """`FieldReader`: reads the strings in one field of an object's JSON, and skips everything else."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import Any

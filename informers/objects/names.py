@@ -4,18 +4,15 @@ An API server reports no error when a client lists an invalid namespace. The lis
 without any objects. To expose such a mistake, this module rejects an invalid namespace name before it is used.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
-from typing import TypeAlias
 
 from informers.errors import InvalidNameError, ScopeError
 from informers.key import ObjectKey
 from informers.redaction import brief_repr
 from informers.support.arguments import expect
 
-Namespaces: TypeAlias = str | Sequence[str] | None
+type Namespaces = str | Sequence[str] | None
 
 _DNS_LABEL = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")  # RFC 1123
 NAMESPACE_SYNTAX = "the name of one namespace (1 to 63 lower-case letters, digits and '-', with no '-' at either end)"

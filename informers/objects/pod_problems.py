@@ -1,7 +1,5 @@
 """Pure functions that read the status of a pod to explain why the pod is not running."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

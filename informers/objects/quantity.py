@@ -1,7 +1,5 @@
 """`parse_quantity`: reads amounts of memory and other resources, such as 512Mi."""
 
-from __future__ import annotations
-
 import math
 import re
 from decimal import MAX_EMAX, Context, Decimal

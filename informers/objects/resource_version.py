@@ -1,7 +1,5 @@
 """`is_older`: compares resourceVersions, as numbers of any length. No I/O."""
 
-from __future__ import annotations
-
 
 def is_older(version: str, than: str) -> bool:
     """Return whether both versions are numbers and `version` is lower than `than`.

@@ -1,17 +1,12 @@
 """Converts between Unix time and the timestamps of the Kubernetes API, which are RFC 3339 times."""
 
-from __future__ import annotations
-
 import math
 import re
 import time
 from datetime import UTC, datetime, timedelta
 from functools import lru_cache
-from typing import TypeVar
 
 from informers.support.arguments import checked
-
-T = TypeVar("T")
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MICROSECOND = timedelta(microseconds=1)
@@ -32,7 +27,7 @@ def _rfc3339(seconds: int) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
 
 
-def unix_time(text: object, default: T) -> float | T:
+def unix_time[T](text: object, default: T) -> float | T:
     """Convert an RFC 3339 time to Unix time. Return `default` if `text` is not such a time."""
     micros = parse_micro_time(text)
     return default if micros is None else micros / 1_000_000

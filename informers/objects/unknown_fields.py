@@ -5,8 +5,6 @@ all other fields, which this module calls unknown fields. Writing the model back
 the server, as happens with the typed clients of client-go.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Callable, Hashable
 from functools import lru_cache
@@ -75,7 +73,11 @@ def _has_unknown_fields(stored: Any, known: Any) -> bool:
             _has_unknown_fields(value, known[key]) if key in known else value is not None
             for key, value in stored.items()
         )
-    return isinstance(stored, list) and isinstance(known, list) and any(map(_has_unknown_fields, stored, known))
+    return (
+        isinstance(stored, list)
+        and isinstance(known, list)
+        and any(map(_has_unknown_fields, stored, known, strict=False))
+    )
 
 
 def _merge_items(

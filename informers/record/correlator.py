@@ -12,8 +12,6 @@ All state is kept in LRU caches of 4096 entries, so memory use is bounded. This 
 passes the current time in two forms: as monotonic seconds, and as the timestamp to write into the event.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Mapping
@@ -33,7 +31,7 @@ MESSAGE_LIMIT = 1024  # the API server rejects longer messages
 COMBINED = "(combined from similar events): "
 _SUBDOMAIN = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
 
-EventType = Literal["Normal", "Warning"]
+type EventType = Literal["Normal", "Warning"]
 
 
 @dataclass(frozen=True, slots=True)

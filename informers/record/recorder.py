@@ -5,8 +5,6 @@ queue, and creates, updates or skips each of them as the `correlator` decides. I
 dropped, counted and logged. That is acceptable because events are hints for people, and no controller may rely on them.
 """
 
-from __future__ import annotations
-
 import logging
 import queue
 import random
@@ -36,7 +34,7 @@ TRIES = 12
 RETRY_SECONDS = 10.0
 RECENT = 200
 FLUSH_SECONDS = 5.0
-TYPES = get_args(EventType)
+TYPES = get_args(EventType.__value__)
 
 
 class EventRecorder:

@@ -10,8 +10,6 @@ caller falls back to the slower code in `decoder.py`, and creates a new `Shape` 
 `Shape` is immutable.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
@@ -32,7 +30,7 @@ _MOST_FIELDS = 32
 # The length is limited because a `Shape` outlives its client.
 _can_be_named = re.compile(r'[^"\\\x00-\x1f]{,100}').fullmatch
 
-_Text = str | None | msgspec.UnsetType
+type _Text = str | msgspec.UnsetType | None
 
 
 class ListMeta(msgspec.Struct, gc=False):

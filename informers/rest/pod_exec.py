@@ -5,8 +5,6 @@ apply. The library wsproto encodes and decodes the WebSocket messages. The first
 the message belongs to, such as stdout.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 from contextlib import suppress
@@ -94,7 +92,7 @@ class _Output:
     def status(self) -> dict[str, Any]:
         try:
             return msgspec.json.decode(self.channels[_STATUS], type=dict[str, Any])
-        except (msgspec.DecodeError, RecursionError):
+        except msgspec.DecodeError, RecursionError:
             raise ConnectionResetError("the connection ended before the command did") from None
 
 

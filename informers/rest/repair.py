@@ -8,8 +8,6 @@ fields and custom resources can also be nested 10,000 levels deep, which is too 
 behind them needs no precautions.
 """
 
-from __future__ import annotations
-
 import codecs
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """`ResourceListWatch`: lists and watches the selected objects of one resource, on behalf of a `Reflector`."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from contextlib import AbstractContextManager

@@ -1,24 +1,20 @@
 """`retry_on_conflict`: repeats a read-modify-write cycle if another client has changed the object in between."""
 
-from __future__ import annotations
-
 import inspect
 import json
 import random
 import threading
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from typing import Any, TypeVar, overload
+from typing import Any, overload
 
 from informers.errors import ConflictError
 from informers.support.arguments import checked
 from informers.support.terms import Terms, current_terms
 from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay
 
-T = TypeVar("T")
-
 
 @overload
-def retry_on_conflict(
+def retry_on_conflict[T](
     fn: Callable[[], Awaitable[T]],
     *,
     attempts: int = 5,
@@ -27,7 +23,7 @@ def retry_on_conflict(
     clock: Clock | None = None,
 ) -> Coroutine[Any, Any, T]: ...
 @overload
-def retry_on_conflict(
+def retry_on_conflict[T](
     fn: Callable[[], T], *, attempts: int = 5, delay: float = 0.01, factor: float = 2.0, clock: Clock | None = None
 ) -> T: ...
 @checked
@@ -76,7 +72,7 @@ def retry_on_conflict(
             return _retry_async(result, fn, delays, clock, terms) if inspect.isawaitable(result) else result
 
 
-async def _retry_async(
+async def _retry_async[T](
     first: Awaitable[T], fn: Callable[[], Any], delays: Iterator[float], clock: Clock, terms: Terms
 ) -> T:
     pending: Awaitable[T] | None = first
@@ -108,7 +104,7 @@ def _is_conflict(error: Any) -> bool:
         return False
     try:
         return bool(json.loads(error.body)["reason"] != "AlreadyExists")
-    except (KeyError, TypeError, ValueError):  # if the body gives no reason, any 409 counts as a conflict
+    except KeyError, TypeError, ValueError:  # if the body gives no reason, any 409 counts as a conflict
         return True
 
 

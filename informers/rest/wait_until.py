@@ -1,7 +1,5 @@
 """`ObjectWait`: waits until one object reaches a state, for `Resource.wait_until`."""
 
-from __future__ import annotations
-
 import random
 import threading
 import time
@@ -61,7 +59,7 @@ class ObjectWait:
                     if self._follow(version):
                         break
                 return self._state
-            except (ExpiredError, GoneError):
+            except ExpiredError, GoneError:
                 self._check_time()
             except RequestError as error:
                 if not error.retriable:

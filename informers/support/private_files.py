@@ -7,8 +7,6 @@ file. So the file can safely be opened at any later time, even by another progra
 Nothing is checked on Windows, which has access control lists instead of file modes.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

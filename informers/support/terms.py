@@ -11,8 +11,6 @@ rate limit or for discovery, the write is not sent at all. A request that has no
 same way, with an error that allows a retry.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple

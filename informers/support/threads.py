@@ -3,12 +3,9 @@
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def call_on_thread(function: Callable[[], T], name: str) -> Future[T]:
+def call_on_thread[T](function: Callable[[], T], name: str) -> Future[T]:
     """Start `function` on a daemon thread, and return a future for its result or exception.
 
     At exit, Python waits for the threads of an executor and of `asyncio.to_thread`. It does not wait for this thread,

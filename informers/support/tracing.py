@@ -5,8 +5,6 @@ the program has configured a tracer provider. Span attributes follow the semanti
 never contain a header, a body, a query or the text of an error, any of which may hold a secret.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from functools import lru_cache

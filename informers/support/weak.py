@@ -4,18 +4,12 @@ Only the garbage collector can free a cycle. Python decides when to collect by c
 cached objects nor the memory of OpenSSL. So a program could keep hundreds of stopped informers in memory.
 """
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable
 from types import MethodType
-from typing import ParamSpec, TypeVar
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
-def weakly(method: Callable[P, T]) -> Callable[P, T | None]:
+def weakly[**P, T](method: Callable[P, T]) -> Callable[P, T | None]:
     """Return a function that calls a bound method while the method's object exists, and returns None afterwards."""
     assert isinstance(method, MethodType)
     reference, function = weakref.ref(method.__self__), method.__func__

@@ -7,8 +7,6 @@ begin by sending the existing objects. A test can drop or stall watches, make re
 `FakeListWatch` uses no threads and no sockets. It measures the timeouts of watches with the clock that the test passes.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
@@ -32,8 +30,8 @@ from informers.testing.fake_watch import FakeWatch, bookmark
 from informers.testing.version_log import Revision, VersionLog, WriteType
 from workqueue.clock import Clock, MonotonicClock
 
-Verb = Literal["list", "watch"]
-Items = Sequence[Revision]
+type Verb = Literal["list", "watch"]
+type Items = Sequence[Revision]
 
 
 @dataclass(slots=True)

@@ -1,7 +1,5 @@
 """`FakeWatch`: an open watch of a `FakeListWatch`, including its faults."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable

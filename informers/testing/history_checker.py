@@ -6,8 +6,6 @@ and the network behave. So the checker needs no list of expected events, and can
 faults.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping

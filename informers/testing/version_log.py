@@ -6,7 +6,7 @@ from typing import Any, Literal, NamedTuple
 from informers.key import ObjectKey
 from informers.objects.object import Object
 
-WriteType = Literal["ADDED", "MODIFIED", "DELETED"]
+type WriteType = Literal["ADDED", "MODIFIED", "DELETED"]
 
 
 class Revision(NamedTuple):

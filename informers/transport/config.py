@@ -5,8 +5,6 @@ credentials, certificates and addresses. `credentials.py` decides when to reload
 (see `tls.py`).
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Mapping

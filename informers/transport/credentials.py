@@ -5,8 +5,6 @@ exceed its deadline. All requests that need the reload wait for the same thread.
 and later requests use its result.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

@@ -3,8 +3,6 @@
 The message of each error names the address and the reason. The original exception becomes the error's cause.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 import ssl

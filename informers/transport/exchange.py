@@ -6,8 +6,6 @@ would not be enough, because a server that sends a byte now and then could keep 
 An `Exchange` records how far its request has progressed, so that an error can say at which stage the request failed.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 import threading

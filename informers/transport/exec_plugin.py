@@ -6,8 +6,6 @@ process, where it can ask the user to log in. Error messages never quote the plu
 client.authentication.k8s.io.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -5,8 +5,6 @@ sending the existing objects. Such a watch consists of several complete gzip str
 (section 2.2) calls these streams "members".
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable, Iterator
 

@@ -8,8 +8,6 @@ The library httptools does the parsing. This module adds three things that a cli
   the request's method, such as HEAD. The other is a body that the server ends by closing the connection.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from contextlib import suppress

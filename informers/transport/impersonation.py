@@ -1,7 +1,5 @@
 """`Impersonation`: the user that a client impersonates, as set in a kubeconfig or by the option `impersonate`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from urllib.parse import quote

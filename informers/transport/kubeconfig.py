@@ -5,8 +5,6 @@ module merges the files and chooses among a user's credentials. `kubeconfig_sche
 that expire come from `exec_plugin.py` and `oidc.py`.
 """
 
-from __future__ import annotations
-
 import base64
 import errno
 import logging

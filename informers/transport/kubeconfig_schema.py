@@ -5,8 +5,6 @@ to restrict what the client can do. Error messages and reprs never show values, 
 field by mistake.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from typing import Any, Self
@@ -24,7 +22,7 @@ def decode(content: bytes) -> Any:
     """Decode JSON or YAML. Raises YAMLError."""
     try:
         return msgspec.json.decode(content)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         from informers import yaml  # slow to import, and a program in a pod does not need it
 
         return yaml.load(content)

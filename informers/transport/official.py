@@ -5,8 +5,6 @@ have the same names. Settings that only some releases have are read with `getatt
 `ApiClient` and may renew the token at any time, so the headers are read again for each request.
 """
 
-from __future__ import annotations
-
 import copy
 import inspect
 import sys

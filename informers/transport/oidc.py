@@ -4,8 +4,6 @@ This is the only auth provider that kubectl still supports. Reference: OpenID Co
 messages never quote a response from the issuer, because the response may contain the tokens.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from contextlib import closing
@@ -48,7 +46,7 @@ class OidcConfig(Section):
         try:
             _, claims, _ = self.id_token.split(".")
             return float(json.loads(base64.urlsafe_b64decode(claims + "==")).get("exp", 0)) - _EXPIRY_MARGIN - now
-        except (ValueError, TypeError, AttributeError):
+        except ValueError, TypeError, AttributeError:
             raise ConfigError("oidc: id-token: expected a JSON web token") from None
 
 
@@ -107,5 +105,5 @@ def _request(
         return response.status, dict(json.loads(content)) if response.status == 200 else {}
     except OSError as error:
         raise ConfigError(f"oidc: {address}: {error}") from None
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise ConfigError(f"oidc: {address}: expected a JSON object") from None

@@ -4,8 +4,6 @@ A hub gets the client of each member cluster from a function of the user. Whatev
 member must not fill the hub's memory, and its requests belong in the hub's metrics.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

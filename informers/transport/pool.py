@@ -1,7 +1,5 @@
 """`Pool`: sends requests to one server, and keeps the connections for the next requests."""
 
-from __future__ import annotations
-
 import math
 import time
 import weakref

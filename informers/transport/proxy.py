@@ -5,8 +5,6 @@ because its rules differ. `urllib.request` prefers the lower-case variables, rea
 and supports neither wildcards nor networks in $NO_PROXY.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import ssl

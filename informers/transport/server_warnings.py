@@ -1,7 +1,5 @@
 """Handles `Warning` headers, in which an API server reports unknown fields, deprecated APIs and admission warnings."""
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The client's side of the SOCKS5 handshake (RFC 1928), with an optional login (RFC 1929)."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from ipaddress import ip_address
 

@@ -4,8 +4,6 @@ The certificate files are read once, when the configuration is loaded. If they w
 working client could no longer connect once the files have been deleted or replaced.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import ssl

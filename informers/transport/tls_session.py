@@ -7,8 +7,6 @@ A `TlsSession` runs TLS on memory buffers, as asyncio and trio do. The simpler `
   needs two system calls for each block.
 """
 
-from __future__ import annotations
-
 import ssl
 from typing import Any, cast
 

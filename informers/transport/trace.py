@@ -1,7 +1,5 @@
 """`RequestTrace`: what the hook `on_request` learns about a request."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from informers.key import ObjectKey

@@ -7,8 +7,6 @@ election a separate client for the same purpose.
 Requests inside an `unthrottled` block bypass only the rate limit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar

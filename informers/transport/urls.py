@@ -3,8 +3,6 @@
 The rest of the library sees only URLs without a password, so no message can reveal the password.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Sequence
 from contextlib import suppress

@@ -11,8 +11,6 @@ simulator from a terminal.
     print(simulation.timeline().text())
 """
 
-from __future__ import annotations
-
 from leaderelection.sim.run import SimEvent
 from leaderelection.sim.simulation import SimConfig, Simulation
 from leaderelection.sim.timeline import Timeline

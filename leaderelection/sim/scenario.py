@@ -1,7 +1,5 @@
 """`Scenario`: the durations, faults and clock rates to simulate, as chosen on the command line or on the HTML page."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import asdict, dataclass
 from fractions import Fraction

@@ -9,8 +9,6 @@ An attempt that falls due between two ticks normally waits for the next tick. Th
 miss the renew deadline, which is possible with a fast clock. That renewal is sent on time, and logged at the next tick.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
@@ -88,7 +86,7 @@ class _Candidate:
     def clock(self, now: int) -> float:
         # The result is really a Fraction, so that times are exact. A Fraction can stand in for a float here, because
         # `ElectorCore` only adds and compares times.
-        return cast("float", self.reading + self.rate * (now - self.since))
+        return cast(float, self.reading + self.rate * (now - self.since))
 
 
 class Simulation:

@@ -8,8 +8,6 @@ Each state has its own shape, so the drawing can be read without colours. A thic
 and a thin line means that it waits. A dashed line means that it is cut off, and a dotted line means that it is paused.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from html import escape
 from typing import NamedTuple

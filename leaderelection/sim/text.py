@@ -1,7 +1,5 @@
 """Draws a simulation as text for terminals. Each candidate gets a line that shows when it leads, and why."""
 
-from __future__ import annotations
-
 import math
 
 from leaderelection.sim.run import SimRecording

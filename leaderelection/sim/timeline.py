@@ -4,8 +4,6 @@ The page simulates and draws in JavaScript, so that it can update while the user
 has JavaScript copies of the election rules and of the drawing code. A test compares the copies with the Python code.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from importlib.resources import files

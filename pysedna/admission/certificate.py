@@ -1,7 +1,5 @@
 """`Certificate`: provides the TLS context of a server, and reloads it when the certificate files change."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import ssl

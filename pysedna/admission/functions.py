@@ -3,8 +3,6 @@
 This module decodes the objects of a review, calls the function, and builds the response. It does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from functools import partial
 from typing import Any

@@ -5,8 +5,6 @@ fields, and its search for a short patch takes quadratic time on a long list. Th
 exactly the object that it has sent, so the patch only has to be correct.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

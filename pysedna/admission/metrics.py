@@ -1,7 +1,5 @@
 """Prometheus metrics of webhooks, with the names, labels and buckets that controller-runtime uses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import AbstractContextManager
 

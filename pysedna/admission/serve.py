@@ -1,7 +1,5 @@
 """`serve_webhooks`: serves the webhooks and conversions of a manager while the manager runs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """`AdmissionServer`: the HTTPS server to which an API server sends admission and conversion reviews."""
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Mapping, Sequence

@@ -94,7 +94,7 @@ def main() -> None:
     except click.ClickException as error:
         error.show()
         code = error.exit_code
-    except (KeyboardInterrupt, click.Abort):
+    except KeyboardInterrupt, click.Abort:
         code = SIGNALLED
     except ModuleNotFoundError as error:
         from informers.support import MissingExtraError

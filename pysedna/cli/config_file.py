@@ -4,8 +4,6 @@ The keys in the file are the option names in camelCase. If Sedna's Global Manage
 setting, the file uses Sedna's key instead. An option on the command line takes precedence over the file.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

@@ -7,8 +7,6 @@ measurements show long waits for the GIL.
 See "Beside a thread that computes" in docs/internals/performance.md.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import sys
@@ -48,7 +46,7 @@ def _core_wait() -> float:
     try:
         with open("/proc/thread-self/schedstat", "rb", buffering=0) as file:
             return int(file.read(100).split()[1]) / 1e9
-    except (OSError, IndexError, ValueError):
+    except OSError, IndexError, ValueError:
         return 0.0
 
 

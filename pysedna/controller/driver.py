@@ -11,8 +11,6 @@ each controller in one of two ways:
 To replace the values of `Manager.lifespan` functions with test doubles, call `Runtime.use_stand_ins` first.
 """
 
-from __future__ import annotations
-
 import itertools
 import threading
 import uuid

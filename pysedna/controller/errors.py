@@ -20,8 +20,6 @@ After `LeadershipLost` or `ShutdownTimeout`, exit the process at once. Reconcile
 the process, although they are no longer allowed to act.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """`Reconciler`, the interface of the function that is passed to `Manager.controller`, and the code that calls it."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Awaitable, Callable
 from typing import Protocol, cast
@@ -12,8 +10,8 @@ from pysedna.controller.context import Context, ReconcileContext
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.result import Result
 
-ReconcileResult = Result | None | Awaitable[Result | None]
-ReconcileFunction = Callable[[ObjectKey, Context], ReconcileResult]
+type ReconcileResult = Result | Awaitable[Result | None] | None
+type ReconcileFunction = Callable[[ObjectKey, Context], ReconcileResult]
 
 
 class Reconciler(Protocol):
@@ -43,7 +41,7 @@ class Reconciler(Protocol):
         """
 
 
-Reconcile = ReconcileFunction | Reconciler
+type Reconcile = ReconcileFunction | Reconciler
 
 
 def reconcile_function(reconcile: Reconcile) -> ReconcileFunction:

@@ -1,7 +1,5 @@
 """Builds the CustomResourceDefinition around the schema of a kind: names, versions, columns and subresources."""
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Finds the descriptions that `kubectl explain` shows, in class docstrings and in the docstrings below fields."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re
@@ -31,7 +29,7 @@ def field_descriptions(cls: type) -> dict[str, str]:
     for base in reversed(cls.__mro__):
         try:
             found |= _parse(inspect.getsource(sys.modules[base.__module__])).get(base.__qualname__, {})
-        except (KeyError, OSError, TypeError, SyntaxError):  # the source is not available
+        except KeyError, OSError, TypeError, SyntaxError:  # the source is not available
             continue
     return found
 

@@ -4,8 +4,6 @@ Deleting a CRD deletes all objects of its kind, and with them their children and
 everything in it. So neither may go just because the release or the application that installed it is removed.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 _ARGO_CD = "argocd.argoproj.io/sync-options"

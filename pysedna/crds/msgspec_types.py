@@ -5,8 +5,6 @@ datetime or an integer key. That function also drops the CEL rules of an optiona
 field.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Literal, NotRequired, Required, get_origin
 
@@ -19,7 +17,7 @@ from pysedna.crds.formats import FORMATS
 from pysedna.crds.patterns import for_server
 from workqueue.type_hints import field_hints, is_recursive, origin_of, unaliased
 
-_Class = inspect.StructType | inspect.DataclassType | inspect.TypedDictType
+type _Class = inspect.StructType | inspect.DataclassType | inspect.TypedDictType
 _NO_RECURSION = "refers to itself, which a structural schema does not allow"
 _NO_TUPLES = "a structural schema has no tuples of several types; use a list or a struct"
 
@@ -90,7 +88,7 @@ def _parts(hint: Any) -> list[tuple[str, Any]]:
     parts = [(step, argument) for argument in getattr(hint, "__args__", ()) if argument is not ...]
     if inner := getattr(hint, "__supertype__", None) or getattr(hint, "__bound__", None):  # a NewType or a TypeVar
         parts.append(("", inner))
-    if isinstance(origin, msgspec.StructMeta):
+    if isinstance(origin, type) and issubclass(origin, msgspec.Struct):
         parts += [(f".{field.encode_name}", field.type) for field in msgspec.structs.fields(origin)]
     elif isinstance(origin, type):
         parts += [(f".{name}", field) for name, field in field_hints(origin).items()]

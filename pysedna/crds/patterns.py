@@ -9,8 +9,6 @@ on a Python for which its makers have published no wheel. Without google-re2, `c
 the same CRD, and the embedded API server skips patterns.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from contextlib import suppress

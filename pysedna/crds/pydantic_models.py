@@ -3,8 +3,6 @@
 This module is imported only when a pydantic model is used, so pydantic is not a required dependency.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Annotated, Any, get_args, get_origin
 

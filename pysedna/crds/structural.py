@@ -4,8 +4,6 @@ A structural schema has no references and no unions, each part has a type, and e
 from ``pkg/apis/apiextensions/validation`` in apiextensions-apiserver.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from datetime import datetime

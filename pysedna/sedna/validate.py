@@ -5,8 +5,6 @@ that has the CRDs of Sedna and its plug-ins. The object is then checked against 
 custom resources are not checked.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -30,7 +28,7 @@ from pysedna.testing.apiserver.registry.rules import UNCHECKED
 from pysedna.testing.apiserver.store.naming import subdomain_problem
 from pysedna.testing.fake.client import backend_of
 
-FieldErrors = Iterator[tuple[str, str]]
+type FieldErrors = Iterator[tuple[str, str]]
 """Pairs of a field path and a message that says what is wrong with the field."""
 # API server errors that contain one of these texts are not reported as mistakes. The text `UNCHECKED.message` only says
 # that some CEL validation rules were not checked. The other texts mean that the in-memory API server, which checks the
@@ -183,7 +181,7 @@ class Validator:
         try:
             resource = self._server.resource(str(obj["apiVersion"]), str(obj["kind"]))
             namespaced = resource.info().namespaced
-        except (KindNotFoundError, TypeError):
+        except KindNotFoundError, TypeError:
             yield "kind", f"Kubernetes has no {obj['kind']} in {obj['apiVersion']}"
             return
         if namespaced:

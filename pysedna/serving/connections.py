@@ -8,16 +8,11 @@ Legitimate requests, such as health probes and admission reviews, are quick and 
 A connection is called *waiting* if it is neither active nor idle, that is, in the phase RECEIVING, QUEUED or SENDING.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 from collections import Counter
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass
-from typing import Generic, TypeVar
-
-C = TypeVar("C", bound=Hashable)
 
 MAX_HEADER_BYTES = 32 << 10
 _SLOWEST_READER = 100_000  # bytes per second
@@ -75,7 +70,7 @@ class _State:
     size: int = 0
 
 
-class Connections(Generic[C]):
+class Connections[C: Hashable]:
     """The open connections of one server. Not thread-safe. Times are in seconds.
 
     Several methods return connections that the caller must close. This class has already stopped tracking those

@@ -6,8 +6,6 @@ aiohttp limits the size of single requests, but not the number of connections, t
 request. So this module accepts the connections itself, and counts the incoming bytes before it passes them to aiohttp.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import gc
@@ -35,7 +33,7 @@ from pysedna.serving.connections import MAX_HEADER_BYTES, Connections, Limits, P
 from workqueue.fork import after_fork, disown_socket
 from workqueue.rate_limiters import BucketRateLimiter
 
-Handler = Callable[[web.BaseRequest, bytes], Awaitable[web.StreamResponse]]
+type Handler = Callable[[web.BaseRequest, bytes], Awaitable[web.StreamResponse]]
 """A function that answers a request, given the request's body.
 
 The server may cancel a handler, unless the handler has marked its request as being handled by calling `activate()`.

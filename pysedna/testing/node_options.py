@@ -4,8 +4,6 @@ Annotations override the options for a single pod, both in the embedded cluster 
 is named after its option, for example `simulate.pysedna.io/run-seconds`. Invalid values are ignored.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

@@ -5,8 +5,6 @@ reconcile might stop there and never send its later requests, which might lack p
 lets a single test run find all missing permissions, and list them in one failure.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator

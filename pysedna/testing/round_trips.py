@@ -1,6 +1,6 @@
 """`assert_round_trips`: searches for an object that changes when it is converted to another API version and back."""
 
-from __future__ import annotations
+from __future__ import annotations  # lets `inspect.signature` work although hypothesis is imported late
 
 import json
 import operator

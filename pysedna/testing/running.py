@@ -1,7 +1,5 @@
 """`running_manager`: runs an operator with all its threads for the duration of a test."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor

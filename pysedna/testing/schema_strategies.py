@@ -5,8 +5,6 @@ A structural schema has no references and no unions, so each of its types maps t
 here.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping
@@ -19,7 +17,7 @@ from informers import Json
 from pysedna.crds.patterns import SEPARATORS
 from pysedna.testing.apiserver.registry.schema import INT_OR_STRING
 
-Overrides = Mapping[str, st.SearchStrategy[Any]]
+type Overrides = Mapping[str, st.SearchStrategy[Any]]
 
 # Hypothesis limits the size of each value that it generates. The limits below keep a generated pod template that small.
 _DEEP = 3  # the nesting depth at which the stricter _DEEP_* limits begin to apply

@@ -1,7 +1,5 @@
 """`local_webhooks`: connects the webhooks of a manager to a cluster on this machine."""
 
-from __future__ import annotations
-
 import base64
 import secrets
 import time

@@ -1,7 +1,5 @@
 """`probe`: detects which features for OOM priorities work in this kernel and process, by trying each feature."""
 
-from __future__ import annotations
-
 import errno
 import os
 import threading

@@ -8,8 +8,6 @@ therefore killed after all other pods. A process without a map entry counts as t
 most 0 once its score reaches a tenth of the memory. Mainline Linux has no such hook, but a kernel module can add it.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import logging

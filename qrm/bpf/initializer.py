@@ -8,8 +8,6 @@ policy and return the policy's map. If the policy is in a BPF object file, you c
 of a function. The registered functions and files are called sources.
 """
 
-from __future__ import annotations
-
 import errno
 import logging
 import os
@@ -42,7 +40,7 @@ class MapConfig:
     max_entries: int = 65536
 
 
-InitFunction = Callable[[MapConfig], HashMap | None]
+type InitFunction = Callable[[MapConfig], HashMap | None]
 """A function that returns the map of priorities, or None if the function does not apply to this machine.
 
 The map must have `u64` keys and `s64` values. `MapInitializer` takes ownership of the map, and pins it at `config.path`
@@ -71,7 +69,7 @@ class Attachment(Protocol):
         """Close the programs. They stay attached if their links are pinned."""
 
 
-Attach = Callable[[HashMap, str], Attachment]
+type Attach = Callable[[HashMap, str], Attachment]
 """Attaches programs that read a map, and pins their links in the given folder; see `qrm.bpf.links`."""
 
 

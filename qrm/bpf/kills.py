@@ -4,8 +4,6 @@ The BPF program `kills.bpf.c` runs on the tracepoint `mark_victim`, and immediat
 The kernel log also says which memory limit was reached. Where BPF is not available, only the kernel log is used.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

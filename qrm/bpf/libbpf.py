@@ -4,8 +4,6 @@ The library is loaded at the first call, so the rest of `qrm` works without it. 
 libbpf through this module.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import threading

@@ -4,8 +4,6 @@ The kernel detaches a program when the last reference to its link is gone. A pin
 folder beside the map's own pin, and each pin is named after its program.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

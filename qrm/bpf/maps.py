@@ -4,8 +4,6 @@ The map exists as long as a file descriptor, a program or a pin refers to it. A 
 usually below `/sys/fs/bpf`. Pins do not survive a reboot.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

@@ -3,8 +3,6 @@
 libbpf adapts the programs to the running kernel (CO-RE), so one file serves all 64-bit little-endian machines.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

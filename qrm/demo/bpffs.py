@@ -3,8 +3,6 @@
 The file system is not mounted anywhere, so the demo cannot touch existing pinned maps or leave its own maps behind.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

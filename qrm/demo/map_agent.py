@@ -6,8 +6,6 @@ attaches no BPF program, so the kernel ignores the BPF map of priorities. The sc
 contains the priorities of the pods, and runs until its standard input is closed.
 """
 
-from __future__ import annotations
-
 import errno
 import select
 import sys

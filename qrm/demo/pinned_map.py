@@ -4,8 +4,6 @@ The agent runs in a separate process (`map_agent`). The demo process keeps the m
 So while no agent is running, the map exists only because it is pinned.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

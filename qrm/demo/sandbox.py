@@ -1,7 +1,5 @@
 """`Sandbox`: runs small programs under a shared memory limit, like the pods of a node."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -106,7 +104,7 @@ class Sandbox:
         """Return how many MiB of memory a program uses: 0 if it has ended."""
         try:
             pages = int(Path(f"/proc/{self.pid(name)}/statm").read_text().split()[1])
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             return 0
         return pages * os.sysconf("SC_PAGE_SIZE") // MIB
 

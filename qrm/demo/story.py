@@ -4,8 +4,6 @@ In the first part, Linux chooses the OOM victims without priorities. In the seco
 module `pinned_map` has the third part, which shows the priorities in a BPF map.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Display the demo's programs and their memory use: as a live chart in a terminal, and as plain lines elsewhere."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

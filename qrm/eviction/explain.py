@@ -1,7 +1,5 @@
 """Explain the kubelet's eviction order, whether it agrees with the OOM priorities, and what to do if it does not."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from qrm.eviction.policy import EvictionPolicy, Hold

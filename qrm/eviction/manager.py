@@ -3,8 +3,6 @@
 The manager has its own thread, so a slow API server never delays the agent's reaction to an OOM kill.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Collection, Mapping
@@ -205,7 +203,7 @@ class EvictionManager:
         }
         try:
             self._client.resource(POD).create(eviction, subresource="eviction", timeout=_TIMEOUT_SECONDS)
-        except (NotFoundError, ConflictError):  # the pod is gone, or was replaced by a pod with the same name
+        except NotFoundError, ConflictError:  # the pod is gone, or was replaced by a pod with the same name
             self._policy.rejected(victim, now)
         except ApiError as error:
             if self._policy.rejected(victim, now):

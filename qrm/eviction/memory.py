@@ -3,8 +3,6 @@
 The kubelet counts the working set: the memory that is charged to a cgroup, without the inactive page cache.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

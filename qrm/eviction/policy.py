@@ -6,8 +6,6 @@ protects the node as usual. The agent does not move on to the next pod, because 
 own pods, for example with a PodDisruptionBudget. Moving on would let a tenant redirect the eviction to another pod.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Collection

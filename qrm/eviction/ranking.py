@@ -5,8 +5,6 @@ are evicted first. Ties are broken by PriorityClass, and then by how far a pod's
 Critical pods are never evicted, but PodDisruptionBudgets are ignored. The kubelet checks the memory every 10 seconds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -9,8 +9,6 @@ two pods. There are two exceptions, in which annotations have already taken the 
 pod has asked for a negative priority, or another pod has asked for a higher priority.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Protocol
 

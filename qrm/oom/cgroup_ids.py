@@ -1,7 +1,5 @@
 """`CgroupIds`: the cgroup IDs of containers, which are the keys of the BPF map."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 from collections.abc import Collection

@@ -1,7 +1,5 @@
 """Compute the desired entries of the BPF map, and the changes that the map needs. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Set
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Explain which container the kernel would kill next and why, and which container it would kill without priorities."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 The native value of a process is the `oom_score_adj` that the process would have if the agent had not changed it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -114,7 +112,7 @@ def stored_natives(cgroup: str) -> dict[int, int]:
     try:
         stored = json.loads(os.getxattr(cgroup, NATIVE))  # type: ignore[attr-defined,unused-ignore]  # Linux only
         natives = {int(value): int(native) for value, native in stored.items()}
-    except (OSError, ValueError, TypeError, AttributeError, OverflowError, RecursionError):
+    except OSError, ValueError, TypeError, AttributeError, OverflowError, RecursionError:
         return {}
     return natives if all(GUARANTEED <= each <= HIGHEST for each in (*natives, *natives.values())) else {}
 
@@ -176,7 +174,7 @@ def _score_adj(pid: int) -> int:
 def _proc(pid: int, name: str) -> str:
     try:
         return Path(f"/proc/{pid}/{name}").read_text(errors="replace")
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return ""
 
 
@@ -187,7 +185,7 @@ def _status(pid: int, field: str) -> list[str]:
 def _used(pid: int) -> int:
     try:
         return _kilobytes(f"/proc/{pid}/status", "VmRSS", "VmSwap", "VmPTE")
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return 0
 
 

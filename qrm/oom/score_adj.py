@@ -4,8 +4,6 @@
 the agent. The victims are the containers with the lowest priority, which the kernel should kill next.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import os
@@ -389,7 +387,7 @@ def _set_score_adj(pid: int, value: int) -> bool:
     path = f"/proc/{pid}/oom_score_adj"
     try:
         file = os.open(path, os.O_WRONLY)
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return True
     except PermissionError as error:
         raise QrmError(f"{path}: cannot write: run as root, with CAP_DAC_OVERRIDE") from error

@@ -12,8 +12,6 @@ CLONE_INTO_CGROUP instead of writing to `cgroup.procs`. That causes no inotify e
 only at the agent's next sync.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import errno

@@ -1,7 +1,5 @@
 """Determine which pod lost a process in an OOM kill, and whether a less important pod was still running."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from itertools import chain

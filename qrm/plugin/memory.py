@@ -7,8 +7,6 @@ A container is called bound if its memory is reserved on specific NUMA nodes (`P
 called exclusive if it has these NUMA nodes to itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -66,7 +64,7 @@ class Allocation:
     nodes: tuple[int, ...] = ()
 
 
-Pods = Mapping[str, Mapping[str, Allocation]]
+type Pods = Mapping[str, Mapping[str, Allocation]]
 """The allocations of each container: {UID of the pod: {name of the container: allocation}}."""
 
 

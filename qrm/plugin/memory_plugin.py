@@ -1,7 +1,5 @@
 """`MemoryPlugin`: allocates memory to containers for Katalyst's resource manager."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

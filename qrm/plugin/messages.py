@@ -1,12 +1,9 @@
 """Translate between the gRPC messages of Katalyst's plugin protocol and `NodeMemory`."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import TypeVar
 
 from informers.objects import parse_quantity
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
@@ -19,8 +16,6 @@ AGGREGATED_KEY = "pod.kubernetes.io/pod-aggregated-requests"
 """The annotation with the total requests of all containers in a pod. The total is allocated to the main container."""
 
 _MOST_BYTES = 2**63
-
-Response = TypeVar("Response", pb.ResourceHintsResponse, pb.ResourceAllocationResponse)
 
 
 def memory_request(message: pb.ResourceRequest, ceilings: Ceilings = DEFAULT_CEILINGS) -> Request | None:
@@ -70,7 +65,9 @@ def _parse_memory(text: str) -> int:
     raise InvalidRequest(f"annotation {AGGREGATED_KEY}: expected quantities in JSON, got {text:.80}")
 
 
-def answer(request: pb.ResourceRequest, response: Response) -> Response:
+def answer[Response: (pb.ResourceHintsResponse, pb.ResourceAllocationResponse)](
+    request: pb.ResourceRequest, response: Response
+) -> Response:
     """Copy the fields that identify the container from `request` to `response`, and return `response`.
 
     The resource manager expects these fields in every response.

@@ -1,7 +1,5 @@
 """`Placement`: which NUMA nodes a container may use, according to its pod's annotations."""
 
-from __future__ import annotations
-
 import enum
 import json
 from collections.abc import Mapping

@@ -7,8 +7,6 @@ manager forget the plugin when they restart, and might delete all files in the d
 This module only makes the decisions, and `qrm.plugin.server` carries them out. All times are monotonic seconds.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 from pathlib import Path

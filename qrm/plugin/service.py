@@ -1,7 +1,5 @@
 """Serve and call gRPC services from their descriptors, which needs no generated code."""
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Callable
@@ -26,10 +24,10 @@ _CODES: dict[type[Exception], grpc.StatusCode] = {
 }
 """The gRPC status code for each exception that a method may raise. All other exceptions become INTERNAL."""
 
-Method = Callable[[Any, grpc.ServicerContext], Message]
+type Method = Callable[[Any, grpc.ServicerContext], Message]
 
 
-Before = Callable[[str, grpc.ServicerContext, Any], None]
+type Before = Callable[[str, grpc.ServicerContext, Any], None]
 
 
 def service_handler(

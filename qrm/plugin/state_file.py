@@ -1,7 +1,5 @@
 """`StateFile`: preserves the allocations of containers across restarts of the agent."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import hashlib

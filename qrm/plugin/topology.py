@@ -1,7 +1,5 @@
 """`NumaNode` describes one NUMA node of this machine, and `read_topology` reads all NUMA nodes from /sys."""
 
-from __future__ import annotations
-
 import os
 import re
 from dataclasses import dataclass

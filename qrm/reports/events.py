@@ -1,7 +1,5 @@
 """Report a problem of a pod in an Event and in the log."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping
 from typing import Any, Literal
@@ -10,7 +8,7 @@ from qrm.pods import Pod
 
 _log = logging.getLogger(__name__)
 
-Record = Callable[[Mapping[str, Any], Literal["Warning"], str, str], None]
+type Record = Callable[[Mapping[str, Any], Literal["Warning"], str, str], None]
 """Records an Event: `record(pod, "Warning", "Reason", "message")`. Must not block."""
 
 

@@ -1,7 +1,5 @@
 """Report the pods whose annotations do not give a valid OOM priority."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from qrm.pods import Pod

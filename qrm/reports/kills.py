@@ -1,7 +1,5 @@
 """Report OOM kills as Events, log messages and counters."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections import Counter, deque

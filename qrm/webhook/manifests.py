@@ -1,7 +1,5 @@
 """The manifests that register the webhook with an API server, for use with `kubectl apply`."""
 
-from __future__ import annotations
-
 import base64
 import re
 from typing import Any

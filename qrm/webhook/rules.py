@@ -1,7 +1,5 @@
 """`Rules`: which pods the webhook admits."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """What the functions of a webhook get, and what the API server is told about what they did."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Callable
@@ -20,7 +18,7 @@ from pysedna.admission.functions import handler
 from pysedna.admission.review import decode, encode
 from pysedna.controller import AdmissionRequest, CustomResource, Webhook
 
-Function = Callable[[Any, AdmissionRequest[Any]], Any]
+type Function = Callable[[Any, AdmissionRequest[Any]], Any]
 
 
 class Container(msgspec.Struct, rename="camel"):

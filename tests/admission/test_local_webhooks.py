@@ -1,7 +1,5 @@
 """The webhooks of a manager behind an API server, the embedded one and the real one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What handlers receive, and how API servers see their decisions."""
 
-from __future__ import annotations
-
 import base64
 import json
 import logging

@@ -1,7 +1,5 @@
 """The HTTPS server of admission webhooks: certificates, limits, many connections, and how it stops."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import ssl
@@ -26,7 +24,7 @@ from pysedna.testing import FakeClient
 from tests.support.waiting import eventually
 
 PATH = "/validate"
-Issue = Callable[[str], tuple[Path, Path]]
+type Issue = Callable[[str], tuple[Path, Path]]
 
 
 def validate(request: Request) -> Response:

@@ -1,7 +1,5 @@
 """The options of `pysedna manager` for edge nodes: which fit together, and what they mean."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -111,7 +111,7 @@ each_form = pytest.mark.parametrize("form", FORMS.values(), ids=list(FORMS))
 def test_the_reader_finds_the_objects(form: Form, tmp_path: Path) -> None:
     try:
         found = [each.value for _, text in read_files([form.save(tmp_path)]) for each in yaml.load_objects(text)]
-    except (YAMLError, Failure):
+    except YAMLError, Failure:
         assert form.objects is REJECTED
     else:
         assert [each for each in found if isinstance(each, dict)] == (form.objects or [])

@@ -1,7 +1,5 @@
 """The commands know the kinds of jobs that plug-ins add. The plug-in is the one in examples/batch_inference."""
 
-from __future__ import annotations
-
 import sys
 import tomllib
 from collections.abc import Callable, Iterator
@@ -51,7 +49,7 @@ class BatchInferenceJob(msgspec.Struct):
     spec: dict[str, Any]
 
 
-Install = Callable[[str], None]
+type Install = Callable[[str], None]
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """How the commands react to SIGTERM and Ctrl-C."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

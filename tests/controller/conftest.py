@@ -1,7 +1,5 @@
 """Managers and reconcilers that are stopped when the test ends."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """A reconcile reads logs and runs commands, within its deadline and its Lease."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`Hogs`: pods that use as much memory as a test tells them to, and the order in which they end."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable

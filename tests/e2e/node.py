@@ -4,8 +4,6 @@ The guest can reach only the API server. The tests reach the guest through SSH, 
 exec and webhooks. QEMU emulates the CPU, so the host needs no KVM.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os
@@ -17,7 +15,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlsplit
 
 from pysedna.controller import Manager
@@ -31,8 +29,6 @@ from pysedna.testing.control_plane.servers import CONTROLLERS
 from tests.e2e.disk import ROOT, Disk
 from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
-
-T = TypeVar("T")
 
 TIMEOUT = 600
 """Seconds to wait for something that must happen. The guest is about ten times slower than the host."""
@@ -51,7 +47,7 @@ KERNEL_OPTIONS = (
 )
 
 
-def until(probe: Callable[[], T | None], what: str, *, retry_on: tuple[type[Exception], ...] = ()) -> T:
+def until[T](probe: Callable[[], T | None], what: str, *, retry_on: tuple[type[Exception], ...] = ()) -> T:
     """`eventually`, at the pace of the guest."""
     __tracebackhide__ = True
     return eventually(probe, what, timeout=TIMEOUT, interval=1, retry_on=retry_on)

@@ -6,8 +6,6 @@ under emulation, and filling the guest's memory takes as long. So a random node 
 guest/small_node.pl starts the processes with the kubelet's values. One more test uses the kubelet and all memory.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import secrets

@@ -4,8 +4,6 @@
 The verdict comes from the kernel's log and the statuses of the pods, never from the agent.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import random

@@ -12,7 +12,7 @@ import pytest
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs/sedna/federated-learning.md").read_text()
 INSTALL, CLUSTER, CONTROLLERS, TRAIN, LAST_LINES, USE, FLOWER_CLUSTER, FLOWER_TRAIN = (
-    re.sub(r"^\. venv.*\n", "", block, flags=re.M) for block in re.findall(r"```\n(.*?)```", PAGE, re.DOTALL)
+    re.sub(r"^\. venv.*\n", "", block, flags=re.MULTILINE) for block in re.findall(r"```\n(.*?)```", PAGE, re.DOTALL)
 )
 
 pytestmark = pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH")

@@ -41,7 +41,7 @@ class Replica:
         return f'leader_election_master_status{{name="website-controller"}} {value}.0' in self.metrics()
 
 
-Start = Callable[[str, str], Replica]
+type Start = Callable[[str, str], Replica]
 
 
 @pytest.fixture

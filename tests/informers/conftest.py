@@ -1,7 +1,5 @@
 """Builders shared by the tests of the cache side of the package."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Pods as a cache holds them, and a handler that records their events."""
 
-from __future__ import annotations
-
 import threading
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`RecordingListWatch`: a `FakeListWatch` that shows what a reflector asked for, for the tests of informers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Metrics of informers: what a scrape shows is what `status()` says."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers.metrics import PrometheusInformerMetrics

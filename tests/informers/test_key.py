@@ -22,7 +22,7 @@ def test_an_invalid_key_is_refused_and_quoted_in_the_error(text):
 
 def test_a_key_is_a_plain_tuple_to_dicts_and_sorting():
     assert {ObjectKey("a", "b"): 1}[("a", "b")] == 1
-    assert sorted([ObjectKey("b", "a"), ObjectKey("a", "z")])[0] == ("a", "z")
+    assert min([ObjectKey("b", "a"), ObjectKey("a", "z")]) == ("a", "z")
 
 
 def test_both_forms_of_a_key_are_accepted():

@@ -1,7 +1,5 @@
 """YAML means what it means to kubectl, which confirms every row of these tables where it is installed."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import shutil

@@ -1,7 +1,5 @@
 """Lets a manager do what only the smaller kinds need, so that tests can compare its requests with its rights."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -3,8 +3,6 @@
 Run `python -m tests.kube.built_in_types` after a change of that version, or of the Go program in `clientgo/types`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Random objects, and random writes to them by several managers, for comparing two API servers."""
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Callable, Iterator
@@ -11,7 +9,7 @@ from typing import Any
 
 from informers.objects.views import Json
 
-Make = Callable[[Random], Any]
+type Make = Callable[[Random], Any]
 
 MANAGERS = ("a", "b", "c")
 GROUP = "apply.example.com"

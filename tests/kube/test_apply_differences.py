@@ -3,8 +3,6 @@
 Two differences are known, and avoided by the random writes: `docs/howto/localcluster.md` has them.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Where programs are looked for."""
 
-from __future__ import annotations
-
 import stat
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The embedded cluster serves and stores the built-in kinds like kube-apiserver."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

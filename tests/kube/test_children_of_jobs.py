@@ -1,8 +1,6 @@
 """Definitions, manifests and children under the strictest validation of a real API server: nothing unknown, nothing
 pruned, and nothing that its defaults would make us write again and again."""
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Iterator, Mapping
@@ -53,7 +51,9 @@ HPA = {
 def samples() -> Iterator[Any]:
     """The manifests as text: parsing takes long, and every run of the tests collects them."""
     for path in sorted(SAMPLES.glob("*.yaml")):
-        for number, document in enumerate(re.split(r"^---\n", path.read_text().removeprefix("---\n"), flags=re.M)):
+        for number, document in enumerate(
+            re.split(r"^---\n", path.read_text().removeprefix("---\n"), flags=re.MULTILINE)
+        ):
             yield pytest.param(document, id=f"{path.stem}-{number}")
 
 
@@ -296,7 +296,7 @@ def test_children_are_accepted_whole_and_then_left_alone(
     assert player.play() == ({"create", "delete"} if "trainingWorkers" in edit else {"update", "delete"})
 
 
-JOB = re.compile(rf"^kind: ({'|'.join(JOB_KINDS)})$", flags=re.M)
+JOB = re.compile(rf"^kind: ({'|'.join(JOB_KINDS)})$", flags=re.MULTILINE)
 
 
 @pytest.mark.parametrize("document", [sample for sample in samples() if JOB.search(sample.values[0])])

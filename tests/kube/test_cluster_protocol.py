@@ -1,7 +1,5 @@
 """What `Cluster` promises, on the embedded one and on the real one."""
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The real control plane: who may do what on it, how it is disturbed, and that it comes back."""
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Callable, Iterator

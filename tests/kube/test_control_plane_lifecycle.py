@@ -1,7 +1,5 @@
 """Starting and ending a real control plane: taken ports, wrong flags, time-outs, and a test process that is killed."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -1,7 +1,5 @@
 """A controller written in Go works with the default settings of controller-runtime and envtest."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The files in deploy/ on a real control plane, and the agent with the rights that they give it."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import shutil

@@ -1,7 +1,5 @@
 """`pysedna install-kube`, against a conda channel on the loopback interface whose programs are scripts."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

@@ -3,8 +3,6 @@
 The candidates are processes; their log is checked by the judge of `tests/leaderelection`.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 import shutil

@@ -1,7 +1,5 @@
 """The agent's rights and its evictions on a real control plane, with the account that deploy/qrm gives it."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress

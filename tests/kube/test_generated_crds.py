@@ -1,7 +1,5 @@
 """For any type, `crd` names a field that it refuses, or the real server accepts only objects that can be decoded."""
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 import itertools

@@ -5,8 +5,6 @@ of its own below the cases. Events are written "add a-1@101": the uid is the nam
 version counts the writes; the first object of a session is at version 101.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace

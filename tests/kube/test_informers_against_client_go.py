@@ -5,8 +5,6 @@ each handler must have been shown a history that leads there. One session again,
 ``python -m tests.kube.informer_sessions SEED``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 At the end each cache equals the server, and each handler was shown a legal history of every object.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import random

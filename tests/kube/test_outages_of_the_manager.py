@@ -1,7 +1,5 @@
 """Two elected managers while the API server is restarted, killed and frozen: one acts, never two, and all converges."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import threading

@@ -1,7 +1,5 @@
 """The fixture that users take for their own tests, and what it says where there are no programs."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Random objects have the JSON form that Go gives them after a way through protobuf."""
 
-from __future__ import annotations
-
 import base64
 import json
 

@@ -1,7 +1,5 @@
 """Workers that a real API server refuses: the job says why, and the workers come when the policy is corrected."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -3,8 +3,6 @@
 Each reconcile is that of a newly started operator, so it is also killed after the deletion and after the creation.
 """
 
-from __future__ import annotations
-
 import re
 import runpy
 from collections.abc import Iterator

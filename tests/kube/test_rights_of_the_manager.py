@@ -4,8 +4,6 @@ The demo also has an edge node, for which deploy/edge.yaml gives further rights.
 The same is shown for an operator whose rights are all derived from its declarations.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """A server ends with the process that started it, whatever way that goes: small programs, real signals."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
@@ -22,7 +20,7 @@ SLEEP = ("sleep", "600")
 def gone(pid: int) -> bool:
     try:
         state = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return True
     return state in "ZX"  # whoever inherited it has yet to take note
 

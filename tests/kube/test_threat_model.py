@@ -1,7 +1,5 @@
 """One test per row of docs/sedna/security.md: `pysedna manager` on a real API server, installed from deploy/."""
 
-from __future__ import annotations
-
 import json
 import re
 import secrets
@@ -16,7 +14,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -38,7 +36,6 @@ from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
 
-T = TypeVar("T")
 
 ROOT = Path(__file__).parents[2]
 HOME = "pysedna-system"
@@ -216,7 +213,7 @@ def silent(open_manager: Endpoints) -> Iterator[dict[str, socket.socket]]:
         yield connections
 
 
-NewTenant = Callable[..., Tenant]
+type NewTenant = Callable[..., Tenant]
 
 
 @pytest.fixture(scope="module")

@@ -1,7 +1,5 @@
 """The webhook behind a real API server, as kubectl shows it."""
 
-from __future__ import annotations
-
 import json
 import secrets
 import shutil
@@ -30,7 +28,7 @@ pytestmark = [pytest.mark.kube, pytest.mark.skipif(shutil.which("kubectl") is No
 
 CONFIGURATION = ("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration")
 
-Install = Callable[[str], None]
+type Install = Callable[[str], None]
 
 
 @pytest.fixture(scope="module")

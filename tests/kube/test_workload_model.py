@@ -4,8 +4,6 @@ A history is a manifest and then steps: a patch of its spec, or the name of a po
 controllers must get to the state in which the model rests. If they went on from there, the order of events shows it.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor

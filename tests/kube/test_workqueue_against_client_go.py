@@ -5,8 +5,6 @@ docs/internals/workqueue.md names as a difference. Those differences are cases o
 test_workqueue_differences.py.
 """
 
-from __future__ import annotations
-
 import math
 import random
 import re
@@ -20,11 +18,11 @@ import pytest
 from workqueue import RateLimiter
 from workqueue.testing import FakeClock
 
-Limiter = dict[str, Any]
-Answer = dict[str, Any]
-History = tuple[Limiter, list[str]]
-Play = Callable[[list[History]], list[list[Answer]]]
-BuildLimiter = Callable[[Limiter, FakeClock], RateLimiter[str]]
+type Limiter = dict[str, Any]
+type Answer = dict[str, Any]
+type History = tuple[Limiter, list[str]]
+type Play = Callable[[list[History]], list[list[Answer]]]
+type BuildLimiter = Callable[[Limiter, FakeClock], RateLimiter[str]]
 
 HISTORIES = 1000
 LENGTH = 60

@@ -5,8 +5,6 @@ They are drawn from what the two have in common, which excludes re-runs (they st
 own.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections import Counter
@@ -15,8 +13,8 @@ from typing import Any
 
 import pytest
 
-Answer = dict[str, Any]
-Play = Callable[..., list[list[Answer]]]
+type Answer = dict[str, Any]
+type Play = Callable[..., list[list[Answer]]]
 
 pytestmark = pytest.mark.slow
 

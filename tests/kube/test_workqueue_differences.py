@@ -4,8 +4,6 @@ The name of a test is a row of the table in docs/internals/workqueue.md. Its ste
 asserts what each of them does: client-go 0.37, controller-runtime 0.25, and ours.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
@@ -34,7 +32,7 @@ class Side:
         return [answer[field] for answer in self.answers]
 
 
-Play = Callable[..., tuple[Side, Side, Side]]
+type Play = Callable[..., tuple[Side, Side, Side]]
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """Electors that compete for one lock on a fake clock."""
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Helpers for the tests of the election."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

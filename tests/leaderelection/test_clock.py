@@ -1,7 +1,5 @@
 """Elections use a clock that nobody can set, and that runs while the machine is suspended."""
 
-from __future__ import annotations
-
 import sys
 import threading
 import time

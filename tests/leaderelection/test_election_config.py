@@ -1,7 +1,5 @@
 """What durations are refused, and what the accepted ones guarantee."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

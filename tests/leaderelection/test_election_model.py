@@ -4,8 +4,6 @@ Each process speaks to the store in single steps (send, apply, deliver), so ever
 that its sender gave up may still be applied much later; a read may be behind. Time and rates are exact fractions.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from fractions import Fraction
 

@@ -1,7 +1,5 @@
 """Real processes compete for a Lease over TCP while networks, processes and the API server fail."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """`LeaderElector`: threads, stopping, losing, releasing, health. On a fake clock and a lock in memory."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import replace
 from typing import Any

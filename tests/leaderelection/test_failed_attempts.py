@@ -1,7 +1,5 @@
 """Failed attempts: what the elector reports, when it tries again, and what a lost lease is blamed on."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import nullcontext
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Writes of several terms to one object: a late write of an old leader never undoes what a later one wrote."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

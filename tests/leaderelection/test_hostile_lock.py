@@ -1,7 +1,5 @@
 """Locks, metrics and callbacks are foreign code: whatever they answer or raise, the elector stays safe and goes on."""
 
-from __future__ import annotations
-
 import math
 import threading
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Ctrl-C while `LeaderElector.run` runs on the main thread."""
 
-from __future__ import annotations
-
 import signal
 import threading
 from collections.abc import Callable

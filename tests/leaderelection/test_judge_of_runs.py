@@ -1,7 +1,5 @@
 """The judge of election logs finds each way to break a rule, and the schedules that it is used for."""
 
-from __future__ import annotations
-
 import pytest
 
 from examples.network_partition.log import Entry

@@ -4,8 +4,6 @@ The Hypothesis model (`test_election_model`) draws single steps; this simulation
 states that need a long history. Each run is determined by its seed.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import random

@@ -1,7 +1,5 @@
 """Take-over right after a release: candidates watch the Lease, and only poll it where they cannot."""
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Callable, Iterator

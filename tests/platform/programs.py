@@ -5,12 +5,9 @@ import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypeVar
 
 from informers import ApiError, Json
 from tests.support.waiting import eventually
-
-T = TypeVar("T")
 
 TIMEOUT = 600
 
@@ -36,7 +33,7 @@ def serving(log: Path, *command: str, **variables: str) -> Iterator[None]:
             server.kill()
 
 
-def until(probe: Callable[[], T | None], what: str) -> T:
+def until[T](probe: Callable[[], T | None], what: str) -> T:
     """Wait until `probe` returns something true. The object or the server that it asks need not exist yet."""
     __tracebackhide__ = True
     return eventually(probe, what, timeout=TIMEOUT, interval=0.5, retry_on=(ApiError, KeyError, OSError))

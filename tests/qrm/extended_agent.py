@@ -1,7 +1,5 @@
 """Runs the scripts of docs/qrm/extend.md as that page says."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The agent: when it synchronizes, what it does about failures, and how it reacts to kills."""
 
-from __future__ import annotations
-
 import queue
 import threading
 import time

@@ -1,7 +1,5 @@
 """`pysedna qrm` as a process, with real kills, and what it explains."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

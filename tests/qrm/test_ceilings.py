@@ -1,7 +1,5 @@
 """No pod gets more than the ceiling of its namespace, and critical pods are protected."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Containers are found in every layout that kubelets and runtimes make."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

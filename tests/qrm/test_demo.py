@@ -1,7 +1,5 @@
 """`pysedna qrm --demo`: the story happens as told, and nothing is left behind."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

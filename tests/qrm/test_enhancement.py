@@ -1,7 +1,5 @@
 """Functions that run when the resource manager calls the plugin."""
 
-from __future__ import annotations
-
 import logging
 import queue
 import sys

@@ -1,7 +1,5 @@
 """What is put together for a node: backends, health checks, and the memory plugin."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 import threading

@@ -1,7 +1,5 @@
 """The pods of a node, from an API server."""
 
-from __future__ import annotations
-
 import queue
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """The annotation `oom_priority`: what it may say, and what a pod gets."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The agent's memory is locked and its threads run first. Each test has a process of its own, as both are permanent."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

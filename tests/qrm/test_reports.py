@@ -1,7 +1,5 @@
 """What people are told about their pods: each problem once, and each kill with its circumstances."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from pathlib import Path
@@ -19,7 +17,7 @@ from qrm.reports.events import Record
 from qrm.reports.invalid_annotations import InvalidAnnotations
 from qrm.reports.kills import KillKind, KillReports
 
-Event = tuple[str, str, str]
+type Event = tuple[str, str, str]
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """Trimming a pod loses nothing that the agent reads."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -4,8 +4,6 @@ As on the public hub, the list of files comes in pages, and large files are in G
 bytes come from another host. `downloader/test_hub.py` checks that the hub's own client can download from this fake.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -1,7 +1,5 @@
 """`pysedna validate` finds mistakes before they reach a cluster, and says where they are."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from string import Template

@@ -1,7 +1,5 @@
 """The module for workers: settings, reports and counters. scenarios/test_worker_module.py has the real peer."""
 
-from __future__ import annotations
-
 import ast
 import json
 import os

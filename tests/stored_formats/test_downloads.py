@@ -1,7 +1,5 @@
 """While the server is down, a pod gets its model from what an earlier version of the downloader has stored."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The Lease and the fencing token of an earlier version still keep other candidates out."""
 
-from __future__ import annotations
-
 import json
 import threading
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The embedded cluster goes on from the state file of an earlier version. The sample is a dump of that file."""
 
-from __future__ import annotations
-
 import base64
 import sqlite3
 from contextlib import closing

@@ -1,7 +1,5 @@
 """`pysedna manifests` knows the options and the reconcilers that an earlier version has saved among its files."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An agent finds the allocations and the priorities that an earlier version has left on the node."""
 
-from __future__ import annotations
-
 import ctypes
 import json
 import os

@@ -3,8 +3,6 @@
 Never edit a sample. If a format changes, add a folder with samples that the new code has written.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable
@@ -28,7 +26,7 @@ from tests.sedna.jobs.rollouts.fleet import Fleet, crash, models
 
 SAMPLES = Path(__file__).parent / "samples"
 UPGRADE_TIME = 1e9 + 35  # the Unix time shortly after the sample of a rollout was taken
-Start = Callable[[str], Fleet]
+type Start = Callable[[str], Fleet]
 
 
 def sample(name: str) -> list[dict[str, Any]]:

@@ -1,7 +1,5 @@
 """Plain HTTP requests to an API server."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from urllib.parse import urlencode

@@ -1,7 +1,5 @@
 """Headless Chromium for tests of pages: the fixture `browser`. Tests that use it are skipped if it is not installed."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

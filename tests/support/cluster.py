@@ -1,7 +1,5 @@
 """`Cluster`: the interface shared by `LocalCluster` and `ControlPlane`, so that a test can run on both."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from typing import Any, Protocol

@@ -63,7 +63,7 @@ class RunningManager:
             self._error = error
 
 
-RunManager = Callable[[Manager], RunningManager]
+type RunManager = Callable[[Manager], RunningManager]
 
 
 @contextmanager

@@ -2,15 +2,12 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 TIMEOUT = 120.0
 """Seconds to wait for something that must happen. Generous, because only a failing test waits so long."""
 
 
-def eventually(
+def eventually[T](
     probe: Callable[[], T | None],
     what: str = "the condition holds",
     *,

@@ -1,7 +1,5 @@
 """Manifests of workloads named "db", and a cluster on which the model of `assert_converges` runs them."""
 
-from __future__ import annotations
-
 from informers.objects.views import Json
 from pysedna.testing.convergence.scenario import Scenario, StepRecord
 from pysedna.testing.convergence.world import SimulatedClock, World

@@ -1,7 +1,5 @@
 """The fields that `assert_converges` finds in an example, and the values that it gives them."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`assert_converges` with one example object: the scenarios that it writes, its checks, and what it says of a pass."""
 
-from __future__ import annotations
-
 import itertools
 import logging
 import re
@@ -37,7 +35,7 @@ pytestmark = pytest.mark.slow
 
 CONFIG_MAP = ("v1", "ConfigMap")
 STATEFUL_SET, CERTIFICATE = ("apps/v1", "StatefulSet"), ("cert-manager.io/v1", "Certificate")
-Setup = Callable[[Manager], object]
+type Setup = Callable[[Manager], object]
 
 
 class Spec(msgspec.Struct):

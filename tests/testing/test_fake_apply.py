@@ -1,7 +1,5 @@
 """Server-side apply with `FakeClient`: users can test clients that apply configurations."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

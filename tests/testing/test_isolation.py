@@ -1,7 +1,5 @@
 """Without `reset`, `assert_converges` lets no call of the operator reach a real system."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import subprocess
@@ -20,7 +18,7 @@ from pysedna.testing import assert_converges
 
 APP = ("example.com/v1", "App")
 EXAMPLE = {"apiVersion": APP[0], "kind": APP[1], "metadata": {"name": "a"}}
-Address = tuple[str, int]
+type Address = tuple[str, int]
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ from pysedna.testing.apiserver.registry.schema import StructuralSchema
 from pysedna.testing.schema_strategies import values
 from tests.support.versions import Timer, TimerSpec, TimerV2, setup, to_v2
 
-Setup = Callable[[Manager], None]
+type Setup = Callable[[Manager], None]
 
 
 def converting(hub: type[Any], spoke: type[Any], to_hub: Callable[[Any], Any], from_hub: Callable[[Any], Any]) -> Setup:

@@ -1,7 +1,5 @@
 """The parts of the model of workloads that tests/kube/test_workload_model.py does not compare with a real cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import ObjectKey

@@ -48,7 +48,7 @@ class State:
     fleet: list[Object]
 
     @classmethod
-    def of(cls, scene: Scene) -> "State":
+    def of(cls, scene: Scene) -> State:
         fleet = scene.items(DEPLOYMENT, REPLICA_SET, namespaces=("fleet",))
         return cls(scene.snapshot(), scene.updated_workers(), fleet)
 

@@ -1,7 +1,5 @@
 """Calls that block, each on its own thread or task."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable, Coroutine

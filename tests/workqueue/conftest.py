@@ -1,7 +1,5 @@
 """Helpers for the tests of the work queue."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 

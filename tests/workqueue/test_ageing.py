@@ -1,7 +1,5 @@
 """Ageing: nothing starves, and a flood of old low-priority items cannot bury fresh ones."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

@@ -1,7 +1,5 @@
 """`AsyncWorkQueue` from the outside: awaiting, waking, shutting down. The rules of the core have tests of their own."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import subprocess

@@ -1,7 +1,5 @@
 """`AsyncWorkQueue` where it is hard: cancelled tasks, other threads, several loops."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import random

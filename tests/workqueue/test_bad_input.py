@@ -1,7 +1,5 @@
 """What makes no sense is refused before anything changes, and foreign code that fails costs nobody an item."""
 
-from __future__ import annotations
-
 import math
 import pickle
 import threading

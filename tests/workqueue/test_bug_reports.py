@@ -3,8 +3,6 @@
 The docstring of a test names the reports.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """The real clock, the fake one, and deadlines."""
 
-from __future__ import annotations
-
 import _thread
 import asyncio
 import signal

@@ -1,7 +1,5 @@
 """The rules of the queue, one by one, on its pure state."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from decimal import Decimal

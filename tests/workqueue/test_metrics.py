@@ -1,7 +1,5 @@
 """client-go's seven metrics."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import subprocess

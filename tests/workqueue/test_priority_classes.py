@@ -1,7 +1,5 @@
 """The order of ready items with different priorities, also when they are taken in batches."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.workqueue.states import drain, state, take

@@ -1,7 +1,5 @@
 """`WorkQueue` from the outside: blocking, waking, shutting down, retrying."""
 
-from __future__ import annotations
-
 import threading
 import weakref
 from collections.abc import Hashable

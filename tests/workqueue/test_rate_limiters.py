@@ -1,7 +1,5 @@
 """Rate limiters: client-go's tables, no overflow, bounded memory."""
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable

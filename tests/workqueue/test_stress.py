@@ -1,7 +1,5 @@
 """Many threads and tasks on one queue, on the real clock; afterwards the log must be one that the rules allow."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import threading

@@ -4,8 +4,6 @@ The docstring of a test names the case that it stands for. Where the two upstrea
 docs/internals/workqueue.md says which one we follow.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 from collections import Counter

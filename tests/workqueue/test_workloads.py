@@ -5,8 +5,6 @@ row has a bound for every group of its items, and for comparison the waits in a 
 client-go. Try a change of the queue's order against all rows.
 """
 
-from __future__ import annotations
-
 import heapq
 import math
 from collections import Counter, defaultdict, deque
@@ -90,7 +88,7 @@ def simulate(items: list[Item], workers: int, *, is_fifo: bool = False) -> dict[
     return waits
 
 
-Waits = dict[str, tuple[float, float]]  # for each group, the median and the longest wait
+type Waits = dict[str, tuple[float, float]]  # for each group, the median and the longest wait
 
 # The name of a workload: its items, its workers, the bounds of the waits, and the waits in a plain FIFO.
 WORKLOADS: dict[str, tuple[list[Item], int, Waits, Waits]] = {

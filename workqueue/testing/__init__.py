@@ -85,8 +85,6 @@ of calls that fails. In the report, ``get(1) -> [0]`` means that a request for o
     0 in process since t=0, priority 0
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from workqueue.testing.adapter import Call, QueueAdapter, QueueCapabilities

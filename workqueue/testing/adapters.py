@@ -3,12 +3,10 @@
 Each adapter gives its queue a fake clock, metrics, and a rate limiter whose delays start at one second.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine, Hashable, Mapping
 from dataclasses import asdict
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from workqueue.aio import AsyncWorkQueue
 from workqueue.errors import GetTimeout, NotProcessing, ShutDown, UnknownItem
@@ -32,7 +30,6 @@ METRICS = (
     "workqueue_longest_running_processor_seconds",
 )
 
-T = TypeVar("T")
 
 ROUNDS = 20
 """How many event loop iterations to run, so that every runnable task gets its turn."""
@@ -152,7 +149,7 @@ class WorkQueueAdapter(CommonAdapter):
         self.queue.shut_down()
 
 
-class TaskCall(Generic[T]):
+class TaskCall[T]:
     """A `Call` that runs as a task of `loop`.
 
     The event loop runs only while a method of this class is executing. The constructor returns as soon as the task is

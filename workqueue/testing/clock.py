@@ -1,18 +1,13 @@
 """`FakeClock`: a clock that moves only when a test advances it. It can stand in for any `workqueue.Clock`."""
 
-from __future__ import annotations
-
+import asyncio
 import contextlib
 import math
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from workqueue.arguments import checked
 from workqueue.clock import Clock, validate_delay, validate_seconds
-
-if TYPE_CHECKING:
-    import asyncio
 
 
 class _Sleeper:
@@ -120,8 +115,6 @@ class FakeClock(Clock):
         return not reached
 
     async def wait_async(self, event: asyncio.Event, timeout: float | None) -> bool:
-        import asyncio
-
         if timeout is None:
             return await event.wait()
         loop = asyncio.get_running_loop()

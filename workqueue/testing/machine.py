@@ -4,8 +4,6 @@ Hypothesis runs random sequences of adds, gets, cancellations, blocking calls, s
 queue and the model. If a sequence fails, Hypothesis shrinks it, and the `RuleBroken` error lists the shrunk sequence.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterator, Sequence

@@ -1,16 +1,12 @@
 """Runs blocking queue calls on threads, and detects when they have begun to wait."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Sequence
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from workqueue.testing.adapter import Call
 from workqueue.testing.clock import FakeClock
-
-T = TypeVar("T")
 
 LOOK = 0.001
 """Polling interval in real seconds."""
@@ -42,7 +38,7 @@ class WatchedClock(FakeClock):
             self._seen.discard(thread.ident or 0)
 
 
-class ThreadCall(Generic[T]):
+class ThreadCall[T]:
     """A `Call` that runs on its own thread, for a queue that uses `clock`.
 
     The constructor returns as soon as `fn` is waiting on the clock or has ended.

@@ -1,7 +1,5 @@
 """`pysedna simulate`: simulates a leader election with given durations and faults, and shows if leaders overlap."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

@@ -109,7 +109,7 @@ class ControllerModule:
         source.locate()
         self.variables = vars(_import_module(source.argument) if source.file is None else _import_file(source.file))
 
-    def add_to(self, manager: "Manager") -> None:
+    def add_to(self, manager: Manager) -> None:
         """Call the function `setup(manager)` of the module."""
         setup = self.variables.get("setup")
         if not callable(setup):

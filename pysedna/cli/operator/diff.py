@@ -152,7 +152,7 @@ def _silenced(output: io.StringIO) -> Iterator[None]:
         os.close(stdout)
 
 
-def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple[list["Preview"], list[str]]:
+def _preview(options: DiffOptions, dry_run: DryRun, terminal: TextIO) -> tuple[list[Preview], list[str]]:
     from informers import ForbiddenError
     from pysedna.controller import ControllerError, Manager
     from pysedna.controller.diff.guard import restrict_process
@@ -191,7 +191,7 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
     return ([start] if start.changes or start.error else []) + empty + previews, warnings
 
 
-def _without_objects(targets: Sequence["Target"], options: DiffOptions) -> list["Preview"]:
+def _without_objects(targets: Sequence[Target], options: DiffOptions) -> list[Preview]:
     """Return an error for each namespace in --namespace that has no objects to reconcile.
 
     Without --namespace, return an error if the whole cluster has no such objects. These errors help a user who has
@@ -207,14 +207,14 @@ def _without_objects(targets: Sequence["Target"], options: DiffOptions) -> list[
     return [Preview("Namespace", "", name, error="it has no object that the operator reconciles") for name in empty]
 
 
-def _select(targets: list["Target"], arguments: Sequence[str]) -> list["Target"]:
+def _select(targets: list[Target], arguments: Sequence[str]) -> list[Target]:
     for argument in arguments:
         if not any(target.matches(argument) for target in targets):
             raise Failure(f"{argument} does not exist, or the operator does not reconcile it")
     return [target for target in targets if not arguments or any(map(target.matches, arguments))]
 
 
-def _with_progress(targets: Sequence["Target"], terminal: TextIO) -> Iterator["Target"]:
+def _with_progress(targets: Sequence[Target], terminal: TextIO) -> Iterator[Target]:
     started, done = time.monotonic(), 0
     while done < len(targets) and (time.monotonic() - started < _SLOW_SECONDS or not terminal.isatty()):
         yield targets[done]
@@ -225,7 +225,7 @@ def _with_progress(targets: Sequence["Target"], terminal: TextIO) -> Iterator["T
             yield from bar
 
 
-def render(previews: Sequence["Preview"], warnings: Sequence[str], summary: "Summary") -> Iterator[str]:
+def render(previews: Sequence[Preview], warnings: Sequence[str], summary: Summary) -> Iterator[str]:
     """Yield the lines of the text output."""
     from pysedna.controller.diff.report import group
 
@@ -250,12 +250,12 @@ def render(previews: Sequence["Preview"], warnings: Sequence[str], summary: "Sum
         yield click.style(f"  {name} would lose data", fg="red", bold=True)
 
 
-def _name(item: "Preview | Change") -> str:
+def _name(item: Preview | Change) -> str:
     key = f"{item.namespace}/{item.name}".removeprefix("/")
     return f"{key} (paused)" if getattr(item, "paused", False) else key
 
 
-def _change_lines(change: "Change") -> Iterator[str]:
+def _change_lines(change: Change) -> Iterator[str]:
     from pysedna.controller.diff.effects import HARMLESS
 
     flags = [click.style(f" [{each}]", fg="green" if each in HARMLESS else "red", bold=True) for each in change.effects]
@@ -268,7 +268,7 @@ def _change_lines(change: "Change") -> Iterator[str]:
             yield click.style(f"      {line}", fg={"-": "red", "+": "green"}.get(line[0]))
 
 
-def _field_lines(field: "FieldChange") -> list[str]:
+def _field_lines(field: FieldChange) -> list[str]:
     old, new = _lines(field.old), _lines(field.new)
     if old == new or not (old and new):  # a changed secret looks the same before and after, because it is redacted
         return [*(f"- {line}" for line in old), *(f"+ {line}" for line in new)]

@@ -3,8 +3,6 @@
 The API server drops such fields, so the operator would always read their default values.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections.abc import Collection, Iterator, Mapping

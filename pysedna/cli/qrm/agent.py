@@ -8,7 +8,7 @@ import socket
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 from click.core import ParameterSource
@@ -33,10 +33,8 @@ if TYPE_CHECKING:
     from informers import ObjectKey
     from qrm.ceilings import Ceilings
 
-F = TypeVar("F", bound=Callable[..., object])
 
-
-def _pod_options(command: F) -> F:
+def _pod_options[F: Callable[..., object]](command: F) -> F:
     """Add the options that say where the pods come from."""
     for option in (
         click.option(
@@ -70,7 +68,7 @@ def _bytes(context: click.Context, option: click.Parameter, value: str | None) -
     return size
 
 
-def _daemon_set(context: click.Context, option: click.Parameter, value: str | None) -> "ObjectKey | None":
+def _daemon_set(context: click.Context, option: click.Parameter, value: str | None) -> ObjectKey | None:
     """Convert an option that names a DaemonSet."""
     from informers import ObjectKey
 
@@ -159,11 +157,11 @@ def command(
     context: str | None,
     node_name: str | None,
     pods_file: str | None,
-    ceilings: "Ceilings",
+    ceilings: Ceilings,
     enable_oom_priority: bool,
     backend: str | None,
     map_path: str,
-    daemon_set: "ObjectKey | None",
+    daemon_set: ObjectKey | None,
     evict_below: int | None,
     plugin_dir: str | None,
     state_dir: str,
@@ -282,7 +280,7 @@ def explain(
     context: str | None,
     node_name: str | None,
     pods_file: str | None,
-    ceilings: "Ceilings",
+    ceilings: Ceilings,
     memory: int | None,
     backend: str | None,
     map_path: str,

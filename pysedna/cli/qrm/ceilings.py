@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from qrm.ceilings import Ceilings
 
 
-def _parse(context: click.Context, option: click.Parameter, entries: tuple[str, ...]) -> "Ceilings":
+def _parse(context: click.Context, option: click.Parameter, entries: tuple[str, ...]) -> Ceilings:
     from qrm.ceilings import Ceilings
 
     try:

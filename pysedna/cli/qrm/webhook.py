@@ -58,7 +58,7 @@ _M_MMAP_THRESHOLD = -3  # see mallopt(3)
 def command(
     certificate: str,
     key: str,
-    ceilings: "Ceilings",
+    ceilings: Ceilings,
     https: str,
     http: str,
     print_config: bool,
@@ -127,7 +127,7 @@ def _limit_fragmentation() -> None:
             mallopt(_M_MMAP_THRESHOLD, 128 << 10)
 
 
-def handlers(rules: "Rules") -> dict[str, "Handler"]:
+def handlers(rules: Rules) -> dict[str, Handler]:
     """Return a dict that maps the webhook's URL path to its handler. The handler validates pods against `rules`."""
     from informers.kinds import POD
     from pysedna.admission.functions import handler
@@ -136,7 +136,7 @@ def handlers(rules: "Rules") -> dict[str, "Handler"]:
     # Validate one pod at a time. Parsing an annotation can use megabytes of memory, and threads do not speed it up.
     lock = threading.Lock()
 
-    def validate(pod: dict[str, Any], request: "AdmissionRequest[dict[str, Any]]") -> None:
+    def validate(pod: dict[str, Any], request: AdmissionRequest[dict[str, Any]]) -> None:
         with lock:
             decision = rules.decide(pod, request.old, namespace=request.namespace)
         if decision.problem:

@@ -1,12 +1,10 @@
 """The options of `pysedna manager` that concern local controllers on edge nodes."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass, fields
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import click
 
@@ -19,7 +17,6 @@ if TYPE_CHECKING:
     from pysedna.sedna.edge import EdgeSink, HostPaths
     from pysedna.sedna.edge.identity import Identity
 
-F = TypeVar("F", bound=Callable[..., object])
 
 _log = logging.getLogger(__name__)
 _FILE = click.Path(exists=True, dir_okay=False)
@@ -62,7 +59,7 @@ _OPTIONS = (
 )
 
 
-def edge_options(command: F) -> F:
+def edge_options[F: Callable[..., object]](command: F) -> F:
     """Add the --edge options to a command. The command should pass their values to `EdgeOptions`."""
     for option in reversed(_OPTIONS):
         command = option(command)

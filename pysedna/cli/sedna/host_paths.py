@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from pysedna.sedna.edge import HostPaths
 
 
-def _host_paths(context: click.Context, option: click.Parameter, values: tuple[str, ...]) -> "HostPaths":
+def _host_paths(context: click.Context, option: click.Parameter, values: tuple[str, ...]) -> HostPaths:
     from pysedna.sedna.edge import HostPaths
 
     try:

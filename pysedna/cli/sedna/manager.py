@@ -93,7 +93,7 @@ def command(
     local_controller_root: str | None,
     knowledge_base_server: str | None,
     downloader_image: str | None,
-    host_paths: "HostPaths",
+    host_paths: HostPaths,
     reserved_accounts: tuple[str, ...],
     **values: Any,
 ) -> None:
@@ -128,7 +128,7 @@ def command(
         **{name: value for name, value in given.items() if value is not None},
     )
 
-    def add_to(manager: "Manager") -> None:
+    def add_to(manager: Manager) -> None:
         sink = edge_layer.add_to(manager, options.lease(manager.client).namespace, host_paths)
         for setup in setups:
             setup(manager, options=job_options, sink=sink)
@@ -140,7 +140,7 @@ def command(
     options.run(add_to)
 
 
-def _warn_without_crds(manager: "Manager") -> None:
+def _warn_without_crds(manager: Manager) -> None:
     """Log how to install the CRDs if a controller's CRD is missing. The manager waits until the CRDs exist."""
     from informers import InformersError, KindNotFoundError
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pysedna.sedna.jobs import JobKind
 
 GROUP = "pysedna.controllers"
-Setup = Callable[..., object]
+type Setup = Callable[..., object]
 
 
 def load_controllers(names: str) -> list[Setup]:
@@ -50,11 +50,11 @@ class Installed:
     :param failures: the error messages of controllers that cannot be loaded, keyed by distribution name
     """
 
-    job_kinds: Sequence["JobKind[Any]"]
-    plugin_crds: Sequence["Json"]
+    job_kinds: Sequence[JobKind[Any]]
+    plugin_crds: Sequence[Json]
     failures: Mapping[str, str]
 
-    def crds(self) -> list["Json"]:
+    def crds(self) -> list[Json]:
         """Return the CRDs of Sedna and of the plug-ins, and print a warning for each job kind that has no CRD.
 
         Raises Failure if a controller cannot be loaded, because the result would be incomplete.
@@ -93,7 +93,7 @@ def inspect_controllers() -> Installed:
     return Installed(job_kinds(manager), crds, failures)
 
 
-def _in_category(crd: "Json") -> "Json":
+def _in_category(crd: Json) -> Json:
     """Return the CRD with the category `sedna` added.
 
     With this category, `pysedna status` can find a job kind even if the kind's plug-in is not installed locally.
@@ -105,13 +105,13 @@ def _in_category(crd: "Json") -> "Json":
     return {**crd, "spec": {**crd["spec"], "names": {**names, "categories": categories}}}
 
 
-def _entry_points() -> dict[str, "EntryPoint"]:
+def _entry_points() -> dict[str, EntryPoint]:
     from importlib.metadata import entry_points
 
     return {entry.name: entry for entry in sorted(entry_points(group=GROUP), key=lambda entry: entry.name)}
 
 
-def _set_up(entry: "EntryPoint", manager: "Manager") -> None:
+def _set_up(entry: EntryPoint, manager: Manager) -> None:
     from pysedna.sedna.edge.claims import NullSink
     from pysedna.sedna.jobs import JobOptions
 
@@ -120,7 +120,7 @@ def _set_up(entry: "EntryPoint", manager: "Manager") -> None:
         setup(manager, options=JobOptions(), sink=NullSink())
 
 
-def _load(entry: "EntryPoint") -> Setup:
+def _load(entry: EntryPoint) -> Setup:
     with _code_of_plugin(entry, "loaded"):
         setup: Any = entry.load()
     if not callable(setup):
@@ -129,7 +129,7 @@ def _load(entry: "EntryPoint") -> Setup:
 
 
 @contextmanager
-def _code_of_plugin(entry: "EntryPoint", action: str) -> Iterator[None]:
+def _code_of_plugin(entry: EntryPoint, action: str) -> Iterator[None]:
     """Keep a plug-in's prints out of the command's output. Raise Failure if the plug-in raises an error or exits."""
     try:
         with redirect_stdout(sys.stderr):

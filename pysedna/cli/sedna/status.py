@@ -54,8 +54,8 @@ def command(
 
 
 def _check(
-    client: "Client", installed: Installed, namespaces: Sequence[str], lease_namespace: str | None, as_json: bool
-) -> tuple[list["Finding"], Sequence["Rollout"], str]:
+    client: Client, installed: Installed, namespaces: Sequence[str], lease_namespace: str | None, as_json: bool
+) -> tuple[list[Finding], Sequence[Rollout], str]:
     """Read the cluster, and return the findings, the rollouts and the text to print."""
     from informers import ForbiddenError
     from pysedna.sedna.status.cluster_view import read_cluster, server_time
@@ -76,7 +76,7 @@ def _check(
     return findings, snapshot.rollouts, describe(snapshot, findings, now, width)
 
 
-def _broken_plugins(installed: Installed) -> Iterator["Finding"]:
+def _broken_plugins(installed: Installed) -> Iterator[Finding]:
     """Yield a finding for each plug-in that cannot be loaded.
 
     A broken plug-in does not abort the command, because the other jobs can still be checked.
@@ -91,7 +91,7 @@ def _broken_plugins(installed: Installed) -> Iterator["Finding"]:
 
 
 def _watch(
-    client: "Client", installed: Installed, namespaces: Sequence[str], lease_namespace: str | None, as_json: bool
+    client: Client, installed: Installed, namespaces: Sequence[str], lease_namespace: str | None, as_json: bool
 ) -> NoReturn:
     """Print the findings and rollouts whenever they change. If the cluster cannot be read, say so and try again."""
     from informers import InformersError

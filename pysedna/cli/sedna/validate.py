@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 @click.command("validate", short_help="Check manifests, such as jobs, without a cluster.")
 @click.argument("files", metavar="FILE...", type=click.Path(exists=True, allow_dash=True), nargs=-1, required=True)
 @host_paths_option
-def command(files: tuple[str, ...], host_paths: "HostPaths") -> None:
+def command(files: tuple[str, ...], host_paths: HostPaths) -> None:
     """Check manifests without a cluster.
 
     FILE can also be `-` for standard input, or a folder, whose .yaml, .yml and .json files are then checked. The

@@ -3,8 +3,6 @@
 Nothing is written here. A child that an earlier reconcile has found up to date is not even decoded, see `findings`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """`Deleter` sends the deletions that `rules.pruning` and `rules.ending` have chosen. It chooses no child itself."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import NamedTuple

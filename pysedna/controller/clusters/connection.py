@@ -1,7 +1,5 @@
 """`Connection`: a client of one member cluster, with its caches and the record of the writes that they may lack."""
 
-from __future__ import annotations
-
 import math
 import threading
 import time

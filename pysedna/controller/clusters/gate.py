@@ -4,8 +4,6 @@ When a gateway restarts, the watches of all members fail at the same moment. Eac
 every few milliseconds. Hundreds of such threads leave almost no CPU time for their work, or for renewing the Lease.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 

@@ -1,7 +1,5 @@
 """When a member cluster is probed, and what the answers and its caches say about it. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

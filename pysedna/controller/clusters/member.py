@@ -1,7 +1,5 @@
 """`Member`: connects to one member cluster with one version of its Secret, and probes the cluster."""
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

@@ -1,7 +1,5 @@
 """`Members`: follows the Secrets of the member clusters, and gives reconciles access to the members."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time
@@ -27,7 +25,7 @@ _SUPERVISE_SECONDS = 0.25  # between two checks for an election, for retries, an
 _TIDY_SECONDS = 10.0  # how often deleted objects and removed servers are forgotten
 _JOIN_SECONDS = 0.25  # how long a stop waits for the threads of all members
 
-Connect = Callable[[Object], Client | None]
+type Connect = Callable[[Object], Client | None]
 
 
 class Phase(Protocol):

@@ -1,7 +1,5 @@
 """The Prometheus metrics of member clusters. The caches of a member are reported like the manager's own."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from urllib.parse import urlsplit
 

@@ -1,7 +1,5 @@
 """`Requests`: the requests that reconciles and tasks send through the connection to one member cluster."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

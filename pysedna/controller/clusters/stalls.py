@@ -9,8 +9,6 @@ writes go on, and one of them may be the repair. But a webhook often selects man
 in one of them, its first write in each other namespace is preceded by a dry run that gets only a second.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

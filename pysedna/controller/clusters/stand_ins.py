@@ -1,7 +1,5 @@
 """Replaces the member clusters of a manager with the clients that a test provides."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 

@@ -8,21 +8,16 @@ A thread that sleeps for `TICK` shows whether it has: the busier the process, th
 Unlike the used CPU time, this also shows a CPU limit, and other processes on the same core.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import OrderedDict
 from collections.abc import Hashable
-from typing import Generic, TypeVar
-
-T = TypeVar("T", bound=Hashable)
 
 AT_ONCE = 8
 TICK = 0.02  # seconds
 _TICKS_PER_TURN = 5.5  # in an idle process
 
 
-class Turns(Generic[T]):
+class Turns[T: Hashable]:
     """A waiting line. The methods that return items have given them their turn. Thread-safe."""
 
     def __init__(self) -> None:

@@ -1,7 +1,5 @@
 """`Users`: remembers which objects use which member cluster, and queues the objects when their member has changed."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from typing import NamedTuple

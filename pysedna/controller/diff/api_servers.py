@@ -5,8 +5,6 @@ every client has to connect first, whichever library it uses and whenever it was
 let other clients connect to the addresses of API servers.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`Change`: the fields in which an object would differ from its stored state, with Secret values hidden. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any, Literal
@@ -12,7 +10,7 @@ from pysedna.controller.children.model.tracking import ChildId
 from pysedna.controller.diff.effects import JOB, NO_DEPENDENTS, Dependents, Effect, effects, replacement_of
 from pysedna.controller.diff.recording import RecordedObject
 
-Redact = Callable[[str], str]
+type Redact = Callable[[str], str]
 
 _HIDDEN = "(hidden)"
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"

@@ -1,7 +1,5 @@
 """Reads the pods and PersistentVolumeClaims on which the effects of a change depend."""
 
-from __future__ import annotations
-
 from informers import Client, LabelSelector, Object
 from informers.kinds import POD
 from pysedna.controller.children.model.tracking import ChildId

@@ -6,8 +6,6 @@ or the OnDelete strategy blocks its update. So a change can restart pods without
 resuming a paused rollout. If the stored objects do not show whether a pod is outdated, the rules assume that it is.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -54,7 +52,7 @@ class Effect(enum.StrEnum):
 
 HARMLESS = (Effect.KEEP, Effect.KEEP_CLAIMS)
 
-Effects = dict[Effect, str]
+type Effects = dict[Effect, str]
 """Maps each effect to its reason. The reason is empty if the changed fields already explain the effect."""
 
 

@@ -6,8 +6,6 @@ a cluster except through pysedna's own clients. Other connections to an API serv
 subprocesses are directed to a fake API server (see `RejectingServer`).
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
 import os

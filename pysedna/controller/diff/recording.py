@@ -5,8 +5,6 @@ example, the reconcile may put the checksum of a changed Secret into a pod templ
 the reconcile's later reads and writes behave as if the earlier writes had been stored.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from subprocess import Popen
 from typing import Any

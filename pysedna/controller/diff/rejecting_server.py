@@ -6,8 +6,6 @@ rejects each request. The object that is being reconciled then counts as "not pr
 ignores the failure of the subprocess.
 """
 
-from __future__ import annotations
-
 import json
 import tempfile
 import threading

@@ -1,7 +1,5 @@
 """`Preview`, the result for one object, and functions that sort, group and count previews. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

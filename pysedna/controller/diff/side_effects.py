@@ -4,8 +4,6 @@ Audit events show what Python code does, and not what a C library does. Code can
 guard that relies on them prevents accidents, but is not a sandbox.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`Trial`: reconciles one object once as a dry run, and checks whether a real reconcile might do more."""
 
-from __future__ import annotations
-
 import inspect
 from dataclasses import dataclass, field
 

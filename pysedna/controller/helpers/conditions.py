@@ -1,7 +1,5 @@
 """Sets status conditions as the Kubernetes API conventions define them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Literal
 

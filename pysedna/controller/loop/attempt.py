@@ -8,8 +8,6 @@ An attempt wraps the manager's client in a `GuardedBackend`, which guarantees th
 - When the reconcile has ended, none of its writes is still in flight. See `Attempt.close`.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import threading
@@ -30,8 +28,8 @@ from workqueue import Clock, MonotonicClock, WorkQueue
 if TYPE_CHECKING:
     from informers import Client
 
-Gate = Callable[[], None]
-Log = logging.Logger | logging.LoggerAdapter[Any]
+type Gate = Callable[[], None]
+type Log = logging.Logger | logging.LoggerAdapter[Any]
 
 
 class ReconcileLog(logging.LoggerAdapter[logging.Logger]):

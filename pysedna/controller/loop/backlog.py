@@ -9,8 +9,6 @@ Keys with priority 0 or higher are urgent, and are queued at once. An example is
 while the operator was down.
 """
 
-from __future__ import annotations
-
 import threading
 from typing import Protocol
 

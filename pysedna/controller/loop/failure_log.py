@@ -1,7 +1,5 @@
 """`FailureLog`: logs the failed reconciles of a controller without repeating itself, and without secrets."""
 
-from __future__ import annotations
-
 import logging
 import re
 import threading

@@ -5,8 +5,6 @@ would handle every pod event, only to find that the pod concerns none of its obj
 object, it handles only the events of its own kind. Its caches are kept up to date anyway.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Sequence
 

@@ -4,8 +4,6 @@ Only the response to a write tells us which resourceVersion we created, and the 
 response. So the events of an object are held back while a write of that object is in flight.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import OrderedDict
 from collections.abc import Callable

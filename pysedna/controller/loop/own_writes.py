@@ -5,8 +5,6 @@ pod with a generated name. The controller does not wait for a write if it does n
 restore of etcd has undone the write.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 import time
@@ -19,8 +17,8 @@ from pysedna.controller.loop.caches import Cache
 from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
-Kind = tuple[str, str]
-Wait = Callable[[float], None]
+type Kind = tuple[str, str]
+type Wait = Callable[[float], None]
 
 
 class OwnWrites:
@@ -89,7 +87,7 @@ class OwnWrites:
         """Return whether the caches show all writes for `key`, without blocking."""
         try:
             self._wait_for_caches(key, 0.0)
-        except (Timeout, InformerStopped):
+        except Timeout, InformerStopped:
             return False
         return True
 

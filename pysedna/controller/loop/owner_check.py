@@ -5,8 +5,6 @@ create the object again, without end. Two Secrets can lead to the same cluster, 
 check does not ask where the owner was read, but whether the cluster of the write has it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Protocol
@@ -106,7 +104,7 @@ def _has(reader: CachedReader, owner: _Owner, namespace: str, timeout: float | N
     try:
         key = ObjectKey(namespace if resource.info(timeout=timeout).namespaced else "", owner.name)
         return resource.get(key, timeout=timeout).uid == owner.uid
-    except (KindNotFoundError, NotFoundError, ScopeError):
+    except KindNotFoundError, NotFoundError, ScopeError:
         return False
     except ForbiddenError:
         return None

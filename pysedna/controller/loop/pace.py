@@ -9,8 +9,6 @@ of a small object is too short to notice.
 No other event waits: not a creation, not a deletion, and not an edit.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable

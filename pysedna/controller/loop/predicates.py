@@ -5,8 +5,6 @@ They always pass additions, deletions, and the update that sets the deletionTime
 Combine predicates with `any_of`, `all_of` and `negate`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
@@ -14,7 +12,7 @@ from informers import Event, Kind, LabelSelector, Object, ObjectKey, ObjectLike,
 from informers.objects import Labels, as_object, expect_field, split_path
 from informers.support import checked
 
-Predicate = Callable[[Event], bool]
+type Predicate = Callable[[Event], bool]
 
 
 def _changed(event: Event, read: Callable[[Object], Any]) -> bool:

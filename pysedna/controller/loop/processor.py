@@ -4,8 +4,6 @@ The processor checks that the reconcile may start, calls the handler, counts and
 again if `result.decide` says so. It starts no threads, so tests can call it too, through `Driver`.
 """
 
-from __future__ import annotations
-
 import inspect
 import logging
 import math
@@ -48,7 +46,7 @@ _SYNC_SECONDS = 10.0  # how long a reconcile waits for a cache to sync, if its c
 _ABANDONED = Decision(Ending.ABANDONED)
 _UNTRACED = nullcontext(lambda outcome: None)
 
-Handler = Callable[[ObjectKey, Attempt], object]
+type Handler = Callable[[ObjectKey, Attempt], object]
 """Reconciles a key, and returns a `Result`, None, or an awaitable of either."""
 
 
@@ -207,7 +205,7 @@ class Processor:
         try:
             self._gate()
             self.own_writes.wait(key, self.cache_timeout)
-        except (NotLeading, Cancelled, InformerStopped):
+        except NotLeading, Cancelled, InformerStopped:
             self._queue.add_rate_limited(key)
             return False
         except Timeout:

@@ -1,7 +1,5 @@
 """`named_by`: maps a changed object to the reconciled objects that refer to it by name, using a cache index."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -12,8 +10,8 @@ from informers import Object, ObjectKey, SharedInformer
 from informers.objects import from_object
 from informers.support import checked, expect
 
-Name = str | ObjectKey | None
-Names = Callable[[Any], Name | Iterable[Name]]
+type Name = str | ObjectKey | None
+type Names = Callable[[Any], Name | Iterable[Name]]
 
 
 @dataclass(frozen=True, slots=True)

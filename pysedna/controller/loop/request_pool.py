@@ -9,8 +9,6 @@ reconciles are sending requests too, the CPU is the bottleneck, and switching th
 that case a reconcile asks for no helpers.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 import time
@@ -20,8 +18,8 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import suppress
 from contextvars import copy_context
 
-Task = Callable[[], None]
-RunAll = Callable[[Sequence[Task]], None]
+type Task = Callable[[], None]
+type RunAll = Callable[[Sequence[Task]], None]
 """A function that runs tasks in any order. When it returns or raises, none of the tasks is still running."""
 
 THREADS = 16

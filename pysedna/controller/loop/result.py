@@ -3,8 +3,6 @@
 `decide` implements these rules as a pure function. The controller carries out the decision and counts it in metrics.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ A key is tracked only from its first reconcile on. So an object that the control
 tracked, and is never queued by a resync.
 """
 
-from __future__ import annotations
-
 import math
 import random
 import threading

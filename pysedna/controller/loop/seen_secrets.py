@@ -1,7 +1,5 @@
 """Remembers the Secrets that one reconcile has read or written, so that their values can be redacted from messages."""
 
-from __future__ import annotations
-
 import base64
 import re
 import threading

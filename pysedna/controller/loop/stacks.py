@@ -4,8 +4,6 @@ The library's own frames come first in every stack, and are always the same. The
 other frames: the library itself is then the place to look at.
 """
 
-from __future__ import annotations
-
 import gc
 import inspect
 import sys

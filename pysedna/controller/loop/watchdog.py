@@ -5,8 +5,6 @@ one worker, and no other object is reconciled meanwhile. Such a reconcile raises
 the user about it.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass

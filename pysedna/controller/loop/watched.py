@@ -1,7 +1,5 @@
 """`WatchedKinds`: finds or creates the informer for each watch of a manager's controllers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from functools import lru_cache

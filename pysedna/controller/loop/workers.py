@@ -5,8 +5,6 @@ for as long as it waits, as Go replaces a thread that is blocked in a system cal
 gets no spare, because its function may rely on never running twice at once.
 """
 
-from __future__ import annotations
-
 import itertools
 import threading
 from contextlib import suppress

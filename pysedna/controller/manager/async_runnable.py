@@ -1,7 +1,5 @@
 """`AsyncRunnable`: lets an async function that was passed to `Manager.add` take the place of a `Runnable`."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Awaitable, Callable

@@ -5,8 +5,6 @@ what the previous leader did. So after an election every cache catches up (`Shar
 controller waits for its own caches, as it does at startup.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable, Iterable
@@ -21,7 +19,7 @@ from workqueue import Clock
 _log = logging.getLogger(__name__)
 _OVERDUE = 5.0  # seconds until the first warning
 
-Informers = Callable[[], Iterable[SharedInformer]]
+type Informers = Callable[[], Iterable[SharedInformer]]
 
 
 class CatchUpMonitor:

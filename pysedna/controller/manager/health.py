@@ -6,8 +6,6 @@ lists the results and the exception's message even without `?verbose`. A check m
 its result.
 """
 
-from __future__ import annotations
-
 import io
 import logging
 import socket
@@ -31,7 +29,7 @@ from pysedna.serving.addresses import listen, parse_address
 from pysedna.serving.connections import MAX_HEADER_BYTES, Connections, Limits, Phase
 from workqueue.fork import after_fork, disown_socket
 
-Check = Callable[[], str | None]
+type Check = Callable[[], str | None]
 _log = logging.getLogger(__name__)
 _TEXT = "text/plain; charset=utf-8"
 _METRICS = "/metrics"
@@ -60,7 +58,7 @@ _NOT_PUBLIC = Response(
     b"To serve it to all clients, pass --public-pages, or public_pages=True to the Manager.\n",
 )
 
-Page = Callable[[Message], Response]
+type Page = Callable[[Message], Response]
 """Answers a GET request, given its headers. Called on an HTTP thread."""
 
 

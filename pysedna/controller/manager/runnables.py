@@ -1,7 +1,5 @@
 """Runnables, and the groups in which a manager starts and stops their threads."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable

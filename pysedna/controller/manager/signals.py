@@ -9,8 +9,6 @@ SIGTERM, and `multiprocessing` could not end its workers. SIGTERM and SIGINT are
 discards a signal that arrives before the child has started to run.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Finds the resource name and the scope of a kind without API discovery. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
@@ -9,7 +7,7 @@ from informers import GroupVersionKind, Kind, ObjectLike, ResourceInfo, kind_of
 from informers.objects import TRAITS, as_mapping, plural_of
 from informers.support import expect
 
-Definition = ObjectLike | ResourceInfo
+type Definition = ObjectLike | ResourceInfo
 
 _CLUSTER_SCOPED = {
     *((GroupVersionKind(*kind).group, kind[1]) for kind, traits in TRAITS.items() if "cluster" in traits),

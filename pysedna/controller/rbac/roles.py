@@ -5,8 +5,6 @@ have the verb ``escalate`` or ``bind`` on the role. These two verbs give more po
 So this module asks for ``escalate`` and ``bind`` only where it has no other choice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

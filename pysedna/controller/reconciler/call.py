@@ -1,7 +1,5 @@
 """Calls one of the user's functions, passing it a copy of the reconciled object and a `Context`."""
 
-from __future__ import annotations
-
 import inspect
 import logging
 from collections.abc import Callable

@@ -4,8 +4,6 @@ The server may carry out the creation of a child long after our request has time
 delete such a child if the child is outside its owner's namespace, or if the owner has only opted out.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 

@@ -1,7 +1,5 @@
 """What a reconcile does for an object that has the annotation pysedna.io/paused."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from pysedna.controller.children.child_set import ChildSet

@@ -1,7 +1,5 @@
 """`Shared`: what all reconciles of one reconciler have in common."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from pysedna.controller.children.state.engine import Engine

@@ -8,8 +8,6 @@ Stalled exists only while Ready reports a failure that no retry will repair, and
 that follow kstatus, such as Helm and Flux, read Ready=False as "in progress". They stop waiting only for Stalled.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

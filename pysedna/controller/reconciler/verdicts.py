@@ -1,7 +1,5 @@
 """`Verdicts`: lets the reconcilers of one kind in one manager share the Ready condition of an object."""
 
-from __future__ import annotations
-
 import threading
 from collections import defaultdict
 from collections.abc import Callable, Container, Mapping

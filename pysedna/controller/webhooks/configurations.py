@@ -1,7 +1,5 @@
 """Builds the webhook configurations that make an API server call the admission webhooks of a manager. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

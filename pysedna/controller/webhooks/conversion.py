@@ -4,8 +4,6 @@ As in controller-runtime, one version of a kind is the hub, and each other versi
 The user's functions convert the fields that differ between the versions. This module copies everything else.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from functools import cache

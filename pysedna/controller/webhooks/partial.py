@@ -6,8 +6,6 @@ that the client applied earlier, even required ones. It sends the rest of the ob
 ``Updater.prune`` in structured-merge-diff).
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from informers import Json

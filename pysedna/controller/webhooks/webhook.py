@@ -1,7 +1,5 @@
 """`Webhook`: a function that the API server calls when an object of a given kind is written."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, get_args
@@ -10,7 +8,7 @@ from informers import Kind, kind_of
 from informers.support import checked
 from pysedna.controller.webhooks.request import AdmissionRequest, Operation
 
-FailurePolicy = Literal["Fail", "Ignore"]
+type FailurePolicy = Literal["Fail", "Ignore"]
 
 
 @checked
@@ -31,7 +29,7 @@ class Webhook:
 
     def __post_init__(self) -> None:
         argument = "default" if self.mutating else "validate"
-        allowed = ("CREATE", "UPDATE") if self.mutating else get_args(Operation)
+        allowed = ("CREATE", "UPDATE") if self.mutating else get_args(Operation.__value__)
         if not self.operations or not set(self.operations) <= set(allowed):
             raise ValueError(
                 f"operations: expected a list of {', '.join(allowed)} for {argument}, got {self.operations!r}"

@@ -6,8 +6,6 @@ This package is **provisional**.
 `from_dict` on its type, such as `FederatedLearningJob`.
 """
 
-from __future__ import annotations
-
 from pysedna.sedna.api.common import KeyValue, Reference
 from pysedna.sedna.api.crds import KINDS, crds
 from pysedna.sedna.api.dataset import Dataset, DatasetSpec, DatasetStatus

@@ -6,10 +6,8 @@ fields are omitted when a struct is encoded. Pod templates remain plain mappings
 not read reach the pods unchanged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
-from typing import Annotated, Any, Literal, TypeAlias
+from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta
@@ -28,21 +26,21 @@ _OPEN = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 
 MAX_INT32 = 2**31 - 1  # the API server does not enforce `format: int32`
 
-Name: TypeAlias = Annotated[str, Meta(min_length=1, max_length=253)]
-Url: TypeAlias = Annotated[str, Meta(min_length=1, description="A path on the node, or an s3, http, https or hf URL.")]
-Format: TypeAlias = Annotated[str, Meta(min_length=1)]
-Time: TypeAlias = Annotated[str, Meta(extra_json_schema={"format": "date-time"})]
-Count: TypeAlias = Annotated[int, Meta(ge=0, le=MAX_INT32, extra_json_schema={"format": "int32"})]
-Int64: TypeAlias = Annotated[int, Meta(ge=0, extra_json_schema={"format": "int64"})]
-ConditionStatus: TypeAlias = Literal["True", "False", "Unknown"]
-OpenObject: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=_OPEN)]
+type Name = Annotated[str, Meta(min_length=1, max_length=253)]
+type Url = Annotated[str, Meta(min_length=1, description="A path on the node, or an s3, http, https or hf URL.")]
+type Format = Annotated[str, Meta(min_length=1)]
+type Time = Annotated[str, Meta(extra_json_schema={"format": "date-time"})]
+type Count = Annotated[int, Meta(ge=0, le=MAX_INT32, extra_json_schema={"format": "int32"})]
+type Int64 = Annotated[int, Meta(ge=0, extra_json_schema={"format": "int64"})]
+type ConditionStatus = Literal["True", "False", "Unknown"]
+type OpenObject = Annotated[dict[str, Any], Meta(extra_json_schema=_OPEN)]
 
 # The annotation NOT_EMPTY makes the API server reject an empty list. The Python decoder accepts an empty list on
 # purpose, because an object with such a list may have been stored under a more lenient CRD, such as Sedna's own. The
 # controller has to decode that object to be able to report the empty list in a condition.
 NOT_EMPTY = Meta(extra_json_schema={"minItems": 1})
 
-PodTemplate: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=pod_template.SCHEMA)]
+type PodTemplate = Annotated[dict[str, Any], Meta(extra_json_schema=pod_template.SCHEMA)]
 
 
 class Base(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_defaults=True):

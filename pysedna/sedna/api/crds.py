@@ -9,8 +9,6 @@ that says what to do. The definitions do not contain the full Kubernetes schema 
 takes only a few kilobytes, and fits into the last-applied-configuration annotation that `kubectl apply` writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
 from typing import Any

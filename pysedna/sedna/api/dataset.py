@@ -1,7 +1,5 @@
 """The Dataset resource: the location of a worker's data."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pysedna.controller import CustomResource

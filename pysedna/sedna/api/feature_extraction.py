@@ -1,7 +1,5 @@
 """The FeatureExtractionService resource: workers that turn images of objects into feature vectors."""
 
-from __future__ import annotations
-
 from pysedna.controller import CustomResource
 from pysedna.sedna.api.common import API_VERSION, KeyValue, Reference
 from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus

@@ -1,7 +1,5 @@
 """The FederatedLearningJob resource: trainers that keep their data, and an aggregator that combines their results."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from msgspec import Meta

@@ -1,7 +1,5 @@
 """The IncrementalLearningJob resource: retrains, evaluates and deploys a model whenever there is new data."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from msgspec import Meta

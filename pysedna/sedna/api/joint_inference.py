@@ -1,7 +1,5 @@
 """The JointInferenceService resource: a small model at the edge that sends hard examples to a big one in the cloud."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from msgspec import Meta
@@ -21,7 +19,7 @@ from pysedna.sedna.api.common import (
 )
 from pysedna.sedna.api.workloads import ServiceStatus
 
-_Replicas = Annotated[int, Meta(ge=1, le=MAX_INT32, extra_json_schema={"format": "int32"})]
+type _Replicas = Annotated[int, Meta(ge=1, le=MAX_INT32, extra_json_schema={"format": "int32"})]
 
 
 class HorizontalPodAutoscaling(Base, frozen=True, kw_only=True):
@@ -33,7 +31,7 @@ class HorizontalPodAutoscaling(Base, frozen=True, kw_only=True):
     behavior: OpenObject | None = None
 
 
-_Scaling = Annotated[
+type _Scaling = Annotated[
     HorizontalPodAutoscaling | None,
     rule(
         "!has(self.minReplicas) || self.minReplicas <= self.maxReplicas",

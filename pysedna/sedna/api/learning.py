@@ -4,22 +4,20 @@ Local controllers evaluate the triggers on the edge nodes. The validation rules 
 reject triggers that a local controller could not evaluate.
 """
 
-from __future__ import annotations
-
-from typing import Annotated, Literal, TypeAlias
+from typing import Annotated, Literal
 
 from msgspec import Meta
 
 from pysedna.crds import rule
 from pysedna.sedna.api.common import Base, Condition, DisconnectedNode, Int64, Name, Time, WorkerSpec
 
-TimeOfDay: TypeAlias = Annotated[
+type TimeOfDay = Annotated[
     str, Meta(pattern="^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$", description="A time of day, from 00:00 to 24:00.")
 ]
-Metric: TypeAlias = Annotated[
+type Metric = Annotated[
     str, Meta(pattern=r"^[^\[\]]+(\[[0-9]+\])?$", description="The name of a metric, or an element: `precision[0]`.")
 ]
-OutputDir: TypeAlias = Annotated[
+type OutputDir = Annotated[
     str,
     Meta(
         min_length=1,
@@ -27,7 +25,7 @@ OutputDir: TypeAlias = Annotated[
         extra_json_schema={"pattern": "^(/+[^/]|s3://[^/])"},
     ),
 ]
-Operator: TypeAlias = Literal[">", ">=", "=", "==", "!=", "<=", "<", "gt", "ge", "eq", "ne", "le", "lt"]
+type Operator = Literal[">", ">=", "=", "==", "!=", "<=", "<", "gt", "ge", "eq", "ne", "le", "lt"]
 
 
 OUTPUT_KEYS = rule(

@@ -1,7 +1,5 @@
 """The LifelongLearningJob resource: a job that learns new tasks without forgetting the tasks that it already knows."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

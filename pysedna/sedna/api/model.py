@@ -1,7 +1,5 @@
 """The Model resource: the location and the metrics of a model."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

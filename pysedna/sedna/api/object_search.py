@@ -1,7 +1,5 @@
 """The ObjectSearchService resource: searches for an object in the pictures of several cameras."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pysedna.controller import CustomResource

@@ -5,8 +5,6 @@ module defines, so the API server checks new templates. A template that was stor
 own, is checked when the controller decodes the spec.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Any
 

@@ -1,7 +1,5 @@
 """The ReidJob resource: re-identifies an object in recorded feature vectors."""
 
-from __future__ import annotations
-
 from pysedna.controller import CustomResource
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.api.workloads import JobStatus, JobWorker

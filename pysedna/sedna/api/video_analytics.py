@@ -1,7 +1,5 @@
 """The VideoAnalyticsJob resource: detects objects in a video."""
 
-from __future__ import annotations
-
 from pysedna.controller import CustomResource
 from pysedna.sedna.api.common import API_VERSION, Reference
 from pysedna.sedna.api.workloads import JobStatus, JobWorker

@@ -4,9 +4,7 @@ The specs accept all fields of an `apps/v1` DeploymentSpec or a `batch/v1` JobSp
 the controllers use.
 """
 
-from __future__ import annotations
-
-from typing import Annotated, Literal, TypeAlias
+from typing import Annotated, Literal
 
 from msgspec import Meta
 
@@ -15,7 +13,7 @@ from pysedna.sedna.api.common import Base, Condition, Count, Int64, OpenObject, 
 # The maximum number of pods per job. The limit exists because the cost of a reconcile grows with the number of pods.
 MOST_PODS = 1000
 
-Phase: TypeAlias = Literal["Pending", "Running", "Succeeded", "Failed"]
+type Phase = Literal["Pending", "Running", "Succeeded", "Failed"]
 
 
 class LabelRequirement(Base, frozen=True, kw_only=True):

@@ -1,7 +1,5 @@
 """`EdgeNode`: a node of the demo that runs a simulated local controller, which connects to the leading manager."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator, Mapping
 

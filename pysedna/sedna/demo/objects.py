@@ -13,7 +13,7 @@ SERVICE = "helmet-detection"
 TRAINERS = 2
 IMAGE = "registry.k8s.io/pause:3.10"
 
-Manifest = dict[str, Any]
+type Manifest = dict[str, Any]
 
 
 def models(namespace: str) -> list[Manifest]:

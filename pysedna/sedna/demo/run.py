@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal, TypeVar
+from typing import Literal
 
 from rich.console import Console
 
@@ -26,8 +26,6 @@ from pysedna.sedna.demo.replicas import NAMES, Replicas
 from pysedna.sedna.demo.story import STEPS, Step, Story
 from pysedna.sedna.demo.view import Outcome, View, make_view, print_table
 from pysedna.testing.control_plane.ports import free_ports
-
-T = TypeVar("T")
 
 WATCHED = (
     POD,
@@ -89,7 +87,7 @@ def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] = 
         return 1
 
 
-def _interruptibly(play: Callable[[], T], give_up: Callable[[], None]) -> T:
+def _interruptibly[T](play: Callable[[], T], give_up: Callable[[], None]) -> T:
     """Run `play` on its own thread. On KeyboardInterrupt, call `give_up`, wait for `play` to end, and re-raise.
 
     A KeyboardInterrupt can occur anywhere in the main thread, even between acquiring a lock and entering the block that

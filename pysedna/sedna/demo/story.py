@@ -381,7 +381,7 @@ def _delete_pod(story: Story, name: str) -> set[str]:
     try:
         uid = pods.get(story.key(name)).uid
         pods.delete(story.key(name), uid=uid)
-    except (NotFoundError, ConflictError):  # a conflict means that the pod was terminating and has just been replaced
+    except NotFoundError, ConflictError:  # a conflict means that the pod was terminating and has just been replaced
         story.note(f"pod {name} is already gone")
         return set()
     return {uid}

@@ -130,7 +130,7 @@ class LiveView:
         return Group(steps, "", Text(messages, style="dim"), "", pod_table(pods()))
 
 
-View = PlainView | LiveView
+type View = PlainView | LiveView
 """A display of the demo's progress. Use it as a context manager, and call its methods from one thread at a time."""
 
 

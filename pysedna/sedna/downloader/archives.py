@@ -7,8 +7,6 @@ In a zip archive from Windows, backslashes separate folders, as they do for `unz
 UTF-8, each invalid byte becomes a hexadecimal escape with a backslash.
 """
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import hashlib

@@ -5,8 +5,6 @@ hash of each file in advance. Other servers often state no hash at all. For thei
 arrive, and store that hash in a *receipt*. Bytes that no receipt covers are downloaded again.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Callable, Mapping

@@ -31,8 +31,6 @@ cases:
 - Another download needs the space. The leases that would expire first end first.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import os

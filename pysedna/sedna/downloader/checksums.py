@@ -5,8 +5,6 @@ unencrypted S3 object that was uploaded in one part. After an upload in parts, a
 marks it as `FULL_OBJECT`.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

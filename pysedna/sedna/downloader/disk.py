@@ -8,8 +8,6 @@ the use of all free space. Otherwise no worker on such a node could restart or g
 decision is made only once, so that a download cannot get the exception by filling the disk itself.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

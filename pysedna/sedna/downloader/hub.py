@@ -4,8 +4,6 @@ Files are fetched with plain HTTP. That also works for the files that a hub keep
 See https://huggingface.co/docs/hub/api.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -9,8 +9,6 @@ worker loads only one of these variants, and the unused variants can be ten time
   mention a precision, we cannot choose, and the download fails.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from fnmatch import fnmatchcase

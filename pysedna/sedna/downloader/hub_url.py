@@ -1,7 +1,5 @@
 """Parses the `hf://` URL of a model on a hub."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -4,22 +4,19 @@ The containers of older pods read the same cache, and delete the files of a list
 may be added to these types, but no field may be renamed or get a wider type.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from pathlib import Path
-from typing import Annotated, BinaryIO, Protocol, TypeVar
+from typing import Annotated, BinaryIO, Protocol
 
 import msgspec
 from msgspec import Meta
 
 from pysedna.sedna.downloader.outcome import COMMIT, DownloadError, Failure
 
-T = TypeVar("T")
-RelativePath = Annotated[str, Meta(pattern=r"(?s)^(?!(.*/)?\.{0,2}(/|\Z))[^\x00]+\Z")]
+type RelativePath = Annotated[str, Meta(pattern=r"(?s)^(?!(.*/)?\.{0,2}(/|\Z))[^\x00]+\Z")]
 """A path that cannot escape from the download directory."""
 _CHUNK = 1 << 20  # bytes
 
@@ -126,7 +123,7 @@ def hash_content(content: BinaryIO, hashes: Iterable[Hash]) -> list[str]:
     return [each.hexdigest() for each in every]
 
 
-def read_record(path: Path, type: type[T]) -> T | None:
+def read_record[T](path: Path, type: type[T]) -> T | None:
     """Return the value that is stored at `path`, or None if the file is missing or damaged."""
     with suppress(OSError, ValueError, msgspec.DecodeError):
         return msgspec.json.decode(path.read_bytes(), type=type)

@@ -1,7 +1,5 @@
 """The exit codes and the termination message with which the download program reports its result to the manager."""
 
-from __future__ import annotations
-
 import enum
 import errno
 import re

@@ -5,13 +5,12 @@ with their hashes. The files are prepared in another directory, and are moved in
 the record also lists whatever an interrupted attempt has left behind.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from itertools import batched
 from pathlib import Path
 
 import msgspec
@@ -154,7 +153,7 @@ def _provide(files: Sequence[File], cache: Cache, fetch: Callable[[Blob], None])
 
     A dataset has many small files, and each file takes a round trip. So several files are downloaded at the same time.
     """
-    for start in range(0, len(files), _BATCH):
+    for batch in batched(files, _BATCH, strict=False):
         with ThreadPoolExecutor(_THREADS, thread_name_prefix="download") as pool:
-            provided = list(pool.map(lambda file: cache.provide(file, fetch), files[start : start + _BATCH]))
+            provided = list(pool.map(lambda file: cache.provide(file, fetch), batch))
         yield from provided

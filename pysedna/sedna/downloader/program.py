@@ -1,7 +1,5 @@
 """The program of the init container: fills a directory of the pod with the verified files behind one URL."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -5,8 +5,6 @@ may choose the host itself. So a public host of Amazon is translated into the se
 host. Any other endpoint is used as it is.
 """
 
-from __future__ import annotations
-
 import re
 import ssl
 from collections.abc import Sequence

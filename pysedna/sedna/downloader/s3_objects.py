@@ -8,8 +8,6 @@ folder after another, and starts with `cat/`. We use the order to save requests,
 missing. The functions here do no I/O of their own.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import accumulate, takewhile
@@ -36,7 +34,7 @@ class Page(NamedTuple):
     next_marker: str | None
 
 
-ListPage = Callable[[str, str], Page]
+type ListPage = Callable[[str, str], Page]
 """Takes a prefix and a marker, and returns the first page of the keys with that prefix that follow the marker."""
 
 

@@ -1,7 +1,5 @@
 """The environment variables that a download takes over from its worker: the hub, the proxy and the certificates."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import MutableMapping
 from pathlib import Path

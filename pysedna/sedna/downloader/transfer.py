@@ -4,21 +4,18 @@ The requests are asynchronous only so that we can use `asyncio.timeout`. That ti
 request, even if a server sends one byte at a time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager, suppress
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from pysedna.sedna.downloader.blob import Blob
 from pysedna.sedna.downloader.disk import Disk
 from pysedna.sedna.downloader.listing import File, Listing
 from pysedna.sedna.downloader.outcome import ChangedError, DownloadError, Failure, UnavailableError, UnreachableError
 
-T = TypeVar("T")
 LOOKUP_SECONDS, LOOKUP_ATTEMPTS = 45.0, 3  # the limits for one step of a lookup
 STALL_SECONDS, STALL_BYTES = 120.0, 1 << 16  # a download fails if fewer than STALL_BYTES arrive within STALL_SECONDS
 CONNECT_SECONDS, SILENCE_SECONDS = 10.0, 30.0  # the times after which a connection counts as lost
@@ -53,7 +50,7 @@ class Source(Protocol):
         """
 
 
-def patiently(request: Callable[[], Awaitable[T]]) -> T:
+def patiently[T](request: Callable[[], Awaitable[T]]) -> T:
     """Return the result of one step of a lookup, and retry if the server is unreachable.
 
     If the server is unreachable, the caller falls back to a cached download, which may be outdated. A single lost

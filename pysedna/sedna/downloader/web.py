@@ -4,8 +4,6 @@ A presigned URL allows only GET, so the lookup requests the first byte of the fi
 has the size and the version of the file. Every later answer must have the same size and version.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 import uuid
@@ -121,7 +119,7 @@ async def get(url: str, headers: Mapping[str, str]) -> AsyncIterator[httpx2.Resp
         async with _new_client() as client, client.stream("GET", url, headers=headers) as response:
             yield response
     # A port above 65535 ends the connection attempts with a group of OverflowErrors.
-    except (httpx2.InvalidURL, ExceptionGroup):  # do not report the exception's message, which may quote a password
+    except httpx2.InvalidURL, ExceptionGroup:  # do not report the exception's message, which may quote a password
         raise UnreachableError("its address is not a valid URL") from None
     except httpx2.HTTPError as error:
         raise UnreachableError(f"{type(error).__name__} {error}".strip()) from None
@@ -163,7 +161,7 @@ def _new_client() -> httpx2.AsyncClient:
             follow_redirects=True,
             event_hooks={"request": [keep_tls]},
         )
-    except (httpx2.InvalidURL, ValueError, ImportError):  # hide the exception, which may quote the proxy's password
+    except httpx2.InvalidURL, ValueError, ImportError:  # hide the exception, which may quote the proxy's password
         raise UnreachableError("a proxy variable is not a valid http://, https:// or socks5:// URL") from None
 
 

@@ -6,8 +6,6 @@ A local controller is Sedna's agent on an edge node. Job controllers use `EdgeSi
 controller should have.
 """
 
-from __future__ import annotations
-
 from pysedna.sedna.edge.claims import EdgeSink
 from pysedna.sedna.edge.errors import BadFrame, EdgeError, InsecureConnection, ListenError, Rejected
 from pysedna.sedna.edge.locations import HostPaths

@@ -4,8 +4,6 @@ The first leader creates the certificate and stores it in a Secret. The nodes mu
 mount a ConfigMap that contains only the certificate.
 """
 
-from __future__ import annotations
-
 import base64
 import ssl
 import tempfile

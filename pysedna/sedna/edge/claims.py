@@ -10,8 +10,6 @@ Controllers use only the `EdgeSink` interface, which `Claims` implements. `NullS
 controllers. Workers still run in such clusters, but the manager gets no reports from local controllers.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 import time

@@ -1,7 +1,5 @@
 """Reads the credentials that local controllers need to access the S3 storage of Datasets, Models and jobs."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Iterable, Mapping
 

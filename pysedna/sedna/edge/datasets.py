@@ -1,7 +1,5 @@
 """Sends each Dataset to the local controller of its node, which counts the samples."""
 
-from __future__ import annotations
-
 from informers import ObjectKey
 from informers.kinds import SECRET
 from pysedna.controller import Context, Manager, Watch, named_by

@@ -7,8 +7,6 @@ This module also records an event for each object that cannot be sent to a node 
 is a ConfigMap that must list an object before the object is sent, and it may be full or impossible to write.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

@@ -11,8 +11,6 @@ EdgeError
 └── RateLimited         a client exceeded a rate limit and has to connect again later
 """
 
-from __future__ import annotations
-
 from informers import ApiError, InformersError
 
 

@@ -7,19 +7,17 @@ A worker whose node has no local controller posts its reports directly to the ma
 `LC_SERVER/sedna/workers/WORKER_NAME/info`.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re
 from dataclasses import dataclass, field
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from pysedna.sedna.edge.errors import BadFrame
 from pysedna.sedna.edge.objects import Key
 from pysedna.serving.json_size import check_decoded_size, decoded_size
 
-Operation: TypeAlias = Literal["insert", "delete"]
+type Operation = Literal["insert", "delete"]
 """The operations that the manager sends. Local controllers have no `update` operation, so a change is an `insert`."""
 
 MAX_FRAME = 4 * 1024 * 1024

@@ -6,8 +6,6 @@ turned away without a check. The exception is a client whose token has passed a 
 reconnect during a flood of wrong tokens, even if the flood comes from the node's own address.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import time

@@ -8,8 +8,6 @@ Connected clients are authenticated again periodically. Each check uses the curr
 file.
 """
 
-from __future__ import annotations
-
 import hmac
 import json
 import re
@@ -19,13 +17,11 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from informers import Client
 from informers.redaction import redact
 from pysedna.sedna.edge.errors import CannotCheck, Rejected
-
-T = TypeVar("T")
 
 REVIEW_CACHE = 10.0  # seconds for which kube-apiserver remembers that a token was valid
 _NAME = re.compile(r"(?=.{1,253}$)[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
@@ -78,7 +74,7 @@ class AnyClient:
         """Accept the client."""
 
 
-class _FollowedFile(Generic[T]):
+class _FollowedFile[T]:
     """Holds the result of parsing a file with `load`, and parses the file again when it changes. Thread-safe.
 
     The constructor and `current` raise CannotCheck if the file cannot be read or parsed.

@@ -5,8 +5,6 @@ leader moves that label to its own pod. Because the Service has a selector, Kube
 EndpointSlices and its Endpoints object. EdgeMesh, the service mesh of KubeEdge, reads the Endpoints object.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from contextlib import suppress
@@ -176,7 +174,7 @@ class EdgeLayer:
                     found = self._client.resource(API_VERSION, kind).iterate(namespace=namespace)
                     existing |= {Key(kind.lower(), obj.namespace, obj.name) for obj in found}
                 # The objects cannot be listed but might still exist. Count them as existing, so the nodes keep them.
-                except (KindNotFoundError, ForbiddenError):
+                except KindNotFoundError, ForbiddenError:
                     place = (kind.lower(), namespace)
                     existing |= {key for record in ledger.values() for key in record if key[:2] == place}
         return existing

@@ -29,8 +29,6 @@ A node that reconnects may have restarted, so the manager no longer knows which 
 controller uses. In this case too, the job is deleted and sent again before the local controller's next step.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Mapping, Sequence

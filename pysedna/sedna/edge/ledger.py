@@ -4,8 +4,6 @@ If a job is deleted while no manager is running, its objects stay on the nodes. 
 reads the ledger to find those objects and delete them from the nodes.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import logging

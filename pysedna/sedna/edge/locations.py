@@ -7,8 +7,6 @@ other than "not found". Such a panic recurs every time the local controller rest
 Only the text of a path is checked, because the manager cannot see the symbolic links on a node.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import PurePosixPath

@@ -1,7 +1,5 @@
 """Prometheus metrics about the edge nodes and their reports. The values are computed at each scrape."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 
 from prometheus_client import CollectorRegistry, Metric

@@ -7,8 +7,6 @@ has reported (one number per class) to a list with a single number. If the trigg
 the manager takes the element at that index. If the trigger has no index, the manager takes the mean of the elements.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

@@ -29,12 +29,9 @@ New storage credentials are sent only after the node has been authenticated agai
 because they were stolen, and a node whose access was revoked must not receive the replacements.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
-from typing import TypeAlias
 
 from pysedna.sedna.edge.frames import Operation
 from pysedna.sedna.edge.objects import EdgeObject, Key, Memory
@@ -45,7 +42,7 @@ SETTLE = 1.0
 REPEAT = 30.0
 REPLAY = 25.0
 
-Record: TypeAlias = dict[Key, str]
+type Record = dict[Key, str]
 """The content of a node's ledger ConfigMap: each object that may exist on the node, with its `EdgeObject.identity`."""
 
 

@@ -12,8 +12,6 @@ other nodes. Also, a single mistake in a template, such as the invalid quantity 
 from ever starting the job.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -1,7 +1,5 @@
 """Rate limits on the work that clients can cause in the manager. docs/sedna/security.md lists the limits."""
 
-from __future__ import annotations
-
 import logging
 import time
 from collections import Counter

@@ -9,8 +9,6 @@ Status writes are rate-limited. The limits delay reports, but never drop them. E
 kind, so a flood of metrics from a node does not delay that node's reports on learning jobs.
 """
 
-from __future__ import annotations
-
 import itertools
 import threading
 import time
@@ -18,7 +16,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from cachetools import LRUCache
 
@@ -43,8 +41,8 @@ NODE_BYTES = 2 << 20  # no more reports are accepted from a node while its queue
 WORKERS = 2
 
 
-_Subject: TypeAlias = tuple[str | None, str, str] | int
-_Reports: TypeAlias = dict[_Subject, Report]
+type _Subject = tuple[str | None, str, str] | int
+type _Reports = dict[_Subject, Report]
 """The queued reports about one object, oldest first. A new report replaces a queued report with the same key."""
 
 
@@ -214,7 +212,7 @@ class _LiveObjects:
         if (kind, name) not in self._specs:
             try:
                 spec = self.client.resource(API_VERSION, kind).get(ObjectKey(self.namespace, name))["spec"]
-            except (NotFoundError, InvalidNameError):
+            except NotFoundError, InvalidNameError:
                 spec = {}
             self._specs[kind, name] = dict(spec)
         return self._specs[kind, name]

@@ -1,10 +1,8 @@
 """Computes how a local controller's report changes the status of an object. Does no I/O."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
@@ -15,8 +13,8 @@ from pysedna.sedna.edge.model_metrics import is_number, status_metrics
 from pysedna.sedna.edge.screening import RelatedObjects, may_end_state, screen
 from pysedna.sedna.edge.stages import FAILED, put, put_report, state
 
-Status: TypeAlias = Mapping[str, Any]
-Fields: TypeAlias = dict[str, Any]
+type Status = Mapping[str, Any]
+type Fields = dict[str, Any]
 
 MAX_KNOWLEDGE_LENGTH = 64 << 10  # characters of JSON
 _ROUND = ("Training", "DoTraining")

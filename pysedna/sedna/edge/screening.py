@@ -9,8 +9,6 @@ with Go's `encoding/json`, which ignores case, so an unchecked field `URL` would
 also crash on a result in which a field has the wrong type.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -42,7 +40,7 @@ _MAX_LENGTH = 1024  # maximum length of a location or a format, in characters
 _SPECIAL = re.compile(r"[;?#\\]|%(2e|2f|5c)", re.IGNORECASE)
 _WORKERS = {TRAIN: ("trainSpec", "train"), EVAL: ("evalSpec", "eval"), DEPLOY: ("deploySpec", "inference")}
 
-ModelUrl = Callable[[str], str | None]
+type ModelUrl = Callable[[str], str | None]
 """A function that returns the URL of the Model with the given name, or None if there is no such Model."""
 
 

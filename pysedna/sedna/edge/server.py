@@ -11,8 +11,6 @@ If authentication is off (`AnyClient`), the server also accepts reports that wor
 do not need a local controller.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging
@@ -49,16 +47,16 @@ RECHECK = 60.0  # seconds between two authentication checks of a connected clien
 CHECK_GAP = 1.0  # minimum seconds between two authentication checks, even if storage credentials change more often
 RETRY = (1.0, 30.0)  # initial and maximum backoff in seconds after a failed write to a node's ledger ConfigMap
 
-SaveRecord = Callable[[str, Record], None]
+type SaveRecord = Callable[[str, Record], None]
 RESPONSE_TIMEOUT = 5.0  # seconds without any answer after which a connection counts as dead
 KEEPALIVE = 10.0  # seconds between pings while there is nothing to send
 SLOWEST = 10_000  # bytes per second; the timeouts for sending a message assume that a link is at least this fast
 FULL = 0.1  # seconds to wait before retrying a report that did not fit into the queue
 
-Tls = ssl.SSLContext | Callable[[], ssl.SSLContext]
+type Tls = ssl.SSLContext | Callable[[], ssl.SSLContext]
 """A TLS context for all connections, or a function that returns the TLS context for each new connection."""
 
-Accept = Callable[[Report], bool]
+type Accept = Callable[[Report], bool]
 """A callback that queues a report. It returns False if the queue is full, and the report must then be retried."""
 
 
@@ -294,7 +292,7 @@ class Connection:
             return True
         try:
             await self._ping()
-        except (TimeoutError, ConnectionError):
+        except TimeoutError, ConnectionError:
             return False
         return True
 

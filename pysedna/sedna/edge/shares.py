@@ -7,8 +7,6 @@ after twenty namespaces have used all that they can. Objects that do not fit wai
 order.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 

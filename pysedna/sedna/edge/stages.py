@@ -6,17 +6,15 @@ controllers and workers all add conditions. Adding a condition removes any older
 so the list stays short. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from informers.redaction import redact
 from pysedna.sedna.api.common import is_summary
 
-Condition: TypeAlias = Mapping[str, Any]
+type Condition = Mapping[str, Any]
 
 TRAIN, EVAL, DEPLOY = "Train", "Eval", "Deploy"
 WAITING, READY, STARTING, RUNNING, COMPLETED, FAILED = (
@@ -63,7 +61,7 @@ def data_of(condition: Condition | None) -> dict[str, Any]:
     """Return the decoded `data` field of a condition, or an empty dict if the field is missing or malformed."""
     try:
         value = json.loads((condition or {}).get("data") or "{}")
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         return {}
     return value if isinstance(value, dict) else {}
 

@@ -8,8 +8,6 @@ Any client of the tunnel can act as the node. The tunnel must therefore listen o
 controller can reach.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re

@@ -10,8 +10,6 @@ are registered as entry points in the group `pysedna.controllers`. This package 
 kind.
 """
 
-from __future__ import annotations
-
 from pysedna.sedna.jobs.children.job import Job, completions
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.worker import Input, Worker

@@ -3,8 +3,6 @@
 The workers are the pods of one Deployment, and other services reach them through its Service.
 """
 
-from __future__ import annotations
-
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.api import FeatureExtractionServiceSpec
 from pysedna.sedna.edge import EdgeSink

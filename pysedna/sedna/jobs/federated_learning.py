@@ -6,8 +6,6 @@ This module only lists the workers. All kinds share the function `reconcile` in 
 builds the workers' pods, passes the pods to `apply_children` and writes the status.
 """
 
-from __future__ import annotations
-
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.api import FederatedLearningJobSpec
 from pysedna.sedna.edge import EdgeSink

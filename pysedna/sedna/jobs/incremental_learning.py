@@ -4,8 +4,6 @@ The inference worker always runs. The local controller on the node of the Datase
 deployment start.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

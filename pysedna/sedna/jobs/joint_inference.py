@@ -7,8 +7,6 @@ This module only lists the workers. All kinds share the function `reconcile` in 
 builds the workers' Deployments, passes the Deployments to `apply_children` and writes the status.
 """
 
-from __future__ import annotations
-
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.api import JointInferenceServiceSpec
 from pysedna.sedna.edge import EdgeSink

@@ -4,8 +4,6 @@ The inference worker starts after the first round of training, evaluation and de
 learned in an index file in its output directory.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

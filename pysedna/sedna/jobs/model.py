@@ -1,7 +1,5 @@
 """Model: the location of a model, which jobs read or write."""
 
-from __future__ import annotations
-
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.edge import EdgeSink
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions

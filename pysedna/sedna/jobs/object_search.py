@@ -4,8 +4,6 @@ Users send their queries to the user worker, which receives results from the tra
 the same as in an ObjectTrackingService.
 """
 
-from __future__ import annotations
-
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.api import ObjectSearchServiceSpec
 from pysedna.sedna.edge import EdgeSink

@@ -4,8 +4,6 @@ There is one tracking worker per camera. The tracking workers ask the re-identif
 the same.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 Each worker runs as one pod. `completions`, `parallelism` and the other limits work as in a Kubernetes Job.
 """
 
-from __future__ import annotations
-
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.api import VideoAnalyticsJobSpec
 from pysedna.sedna.edge import EdgeSink

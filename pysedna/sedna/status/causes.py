@@ -5,8 +5,6 @@ the API server, the scheduler or the kubelet. The module `rejections` searches t
 several jobs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Builds a snapshot directly from the API server, for users who have a kubeconfig but cannot reach a manager."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Sequence
@@ -132,7 +130,7 @@ def server_time(client: Client) -> float:
     try:
         answer = client.raw("POST", path, body=review, headers={"Content-Type": "application/json"}, timeout=BRIEFLY)
         return unix_time(json.loads(answer)["metadata"]["creationTimestamp"], time.time())
-    except (InformersError, KeyError, ValueError):
+    except InformersError, KeyError, ValueError:
         return time.time()
 
 
@@ -172,7 +170,7 @@ def _nodes(client: Client) -> tuple[Node, ...]:
 def _datasets(client: Client, namespaces: Sequence[str]) -> list[Object]:
     try:
         return _read(client, DATASET, namespaces)
-    except (ForbiddenError, KindNotFoundError):
+    except ForbiddenError, KindNotFoundError:
         return []
 
 
@@ -196,6 +194,6 @@ def _leader(client: Client, key: ObjectKey) -> Leader | None:
             spec = leases.get(key).get("spec") or {}
             if spec != first and spec.get("holderIdentity"):
                 return Leader(spec["holderIdentity"], spec.get("acquireTime") or "")
-    except (ForbiddenError, KindNotFoundError, NotFoundError):
+    except ForbiddenError, KindNotFoundError, NotFoundError:
         return None
     return Leader(expired=duration <= LONGEST)

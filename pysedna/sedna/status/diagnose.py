@@ -5,8 +5,6 @@ The module `causes` explains the problems of a single job, and `diagnose` merges
 also adds the problems of the API server, the managers and the nodes, and the findings of `rollouts` and `overdue`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """`ManagerView`: a snapshot of the cluster from the caches of a running manager."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time
@@ -47,7 +45,7 @@ EDITS = 10  # maximum number of jobs that are fetched per snapshot to find out w
 _DOWN = ("refused", "connection", "tls", "unavailable")  # informer failures that occur when the API server is down
 _ANSWERS = ("unauthorized", "forbidden", "not found", "scope")  # informer failures that an administrator must fix
 
-Links = Callable[[], Mapping[str, NodeStatus]]
+type Links = Callable[[], Mapping[str, NodeStatus]]
 FIRST = 1.0  # maximum seconds to wait for the Node informer to sync after it is started
 
 

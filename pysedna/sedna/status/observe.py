@@ -4,8 +4,6 @@ The status page requires no login, so a snapshot must not reveal secrets. It con
 in URLs are removed from messages. Messages are also truncated to `LIMIT` characters.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
@@ -82,9 +80,9 @@ _STATES: Mapping[PodState, WorkerState] = {
     PodState.EVICTED: "trouble",  # an evicted pod that has not been replaced waits for a delay
 }
 
-Warnings = Mapping[tuple[str, str], tuple[str, str]]
+type Warnings = Mapping[tuple[str, str], tuple[str, str]]
 """Maps the UID of each pod to the reason and message of its latest Warning event."""
-Pairs = list[tuple[Object, list[Object]]]
+type Pairs = list[tuple[Object, list[Object]]]
 """A list of jobs, each paired with the pods that are labeled with the job's name."""
 
 
@@ -332,7 +330,7 @@ def _training(obj: Object, conditions: Sequence[Mapping[str, Any]], base: Mappin
         spec = obj.to_dict()["spec"]
         trigger = msgspec.convert(spec["trainSpec"]["trigger"], TrainTrigger)
         share, used = spec["dataset"]["trainProb"], base["samples"]
-    except (KeyError, msgspec.ValidationError):
+    except KeyError, msgspec.ValidationError:
         return None
     previous = _condition(stages.newest(conditions, stages.TRAIN, stages.READY) or {}).since
     enough = obj["status"].get("enoughSamplesTime") or ""

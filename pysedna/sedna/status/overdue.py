@@ -6,8 +6,6 @@ Because of these limits, a stuck job is reported even if the module `causes` doe
 then contains the known facts and advice on where to look.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The patterns match the wording of the current Kubernetes and pysedna versions. I
 differently, the job is still reported with that message, but it is not grouped with other jobs. Does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Taking a sample needs only microseconds and makes no API request. `Samples` keeps the samples of the last five minutes.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping
 from dataclasses import dataclass

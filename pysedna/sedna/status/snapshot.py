@@ -5,8 +5,6 @@ state. The status page reads both as JSON, with field names in camelCase. Times 
 durations are in seconds. A job is referred to by its `id`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Literal
 
@@ -15,8 +13,8 @@ import msgspec
 from pysedna.sedna.api.learning import TrainTrigger
 from pysedna.sedna.jobs.rollouts import progress, records
 
-State = Literal["starting", "running", "suspended", "succeeded", "failed"]
-WorkerState = Literal["starting", "running", "trouble", "succeeded", "failed"]
+type State = Literal["starting", "running", "suspended", "succeeded", "failed"]
+type WorkerState = Literal["starting", "running", "trouble", "succeeded", "failed"]
 ENDED = ("succeeded", "failed")
 AT_REST = ("suspended", *ENDED)  # the states in which a job needs no workers
 TERMINATING = "Terminating"  # the value of `WorkerPod.reason` while the worker's pod is being deleted

@@ -1,7 +1,5 @@
 """Formats findings and rollouts as text for a terminal. Does no I/O."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections import Counter

@@ -8,8 +8,6 @@ The page displays untrusted text from the cluster. Its Content-Security-Policy a
 style, and forbids inserting strings as HTML.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

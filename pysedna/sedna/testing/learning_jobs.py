@@ -10,8 +10,6 @@ local controller acts on each of the other states, such as Eval/Waiting, only on
 It forgets which states it has handled when it sees the job return to Train/Waiting.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ The simulation has the same limitations as the real local controller (see `local
 manager sends something that would crash the real local controller.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import contextlib
@@ -158,7 +156,7 @@ class LocalController:
                 await self._serve(connection)
         except WSServerHandshakeError as error:
             self._notify(rejected=error.status)
-        except (ClientError, ConnectionError):
+        except ClientError, ConnectionError:
             pass
 
     async def _serve(self, connection: ClientWebSocketResponse) -> None:

@@ -8,8 +8,6 @@ The simulation reproduces these limitations of the real local controller (kubeed
 - Its database survives a restart, but its in-memory state does not.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Mapping

@@ -14,7 +14,7 @@ from pysedna.testing.apiserver.registry import tables
 from pysedna.testing.apiserver.registry.kinds import Kind
 from pysedna.testing.apiserver.store import Listing, Stored
 
-Form = Literal["object", "metadata", "table"]
+type Form = Literal["object", "metadata", "table"]
 _AS: dict[str, Form] = {"Table": "table", "PartialObjectMetadata": "metadata", "PartialObjectMetadataList": "metadata"}
 
 

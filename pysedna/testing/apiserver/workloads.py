@@ -9,8 +9,6 @@ and replaces all remaining pods at once when that pod is ready. A Job does not r
 however, creates and deletes its pods in the same order as the real controller, because operators depend on that order.
 """
 
-from __future__ import annotations
-
 import json
 import zlib
 from collections.abc import Callable, Iterator, Sequence

@@ -5,8 +5,6 @@ kube-controller-manager binds the claim to the volume. We do not use the test pr
 kube-controller-manager, because it cannot expand volumes and leaves files in /tmp.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from informers import AlreadyExistsError, NotFoundError, ObjectKey

@@ -6,8 +6,6 @@ place. For example, envtest's asset directories contain no kube-controller-manag
 cache while the other two come from envtest.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Certificates for the servers of a test."""
 
-from __future__ import annotations
-
 import ipaddress
 import subprocess
 from pathlib import Path

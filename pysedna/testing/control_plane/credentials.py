@@ -1,7 +1,5 @@
 """Credentials for a control plane: the signing key for service accounts, the token file, kubeconfigs."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

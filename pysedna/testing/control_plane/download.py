@@ -5,8 +5,6 @@ unpacked, and only its programs are kept. The cache directory is put in place wi
 complete or absent.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import re
@@ -33,7 +31,7 @@ from pysedna.testing.control_plane.settings import ASSETS, Settings
 if TYPE_CHECKING:
     from rattler import RepoDataRecord
 
-Progress = Callable[[int, int], None]
+type Progress = Callable[[int, int], None]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,5 @@
 """Installs CustomResourceDefinitions and webhook configurations in a cluster."""
 
-from __future__ import annotations
-
 import base64
 import json
 import time
@@ -20,7 +18,7 @@ from pysedna.testing.control_plane.settings import Settings
 
 _POLL = 0.05
 
-Definition = Mapping[str, Any]
+type Definition = Mapping[str, Any]
 
 
 def create_or_replace(client: Client, definition: Definition) -> Object:
@@ -35,7 +33,7 @@ def create_or_replace(client: Client, definition: Definition) -> Object:
         try:
             version = {"resourceVersion": current.resource_version}
             return resource.replace({**definition, "metadata": {**metadata, **version}})
-        except (ConflictError, NotFoundError):
+        except ConflictError, NotFoundError:
             continue  # the object was changed or deleted in the meantime
 
 

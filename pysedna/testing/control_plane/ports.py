@@ -5,8 +5,6 @@ could be given that same port. This module therefore chooses ports below the eph
 such a port only by asking for that exact number.
 """
 
-from __future__ import annotations
-
 import random
 import socket
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """`Server`: runs one program in the background, with a log file, and kills it when this process ends."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

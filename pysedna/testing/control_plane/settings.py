@@ -1,7 +1,5 @@
 """`Settings`: reads envtest's environment variables. No other module reads these variables."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

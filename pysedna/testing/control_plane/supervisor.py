@@ -17,8 +17,6 @@ process id of COMMAND. The supervisor exits with the exit status of COMMAND.
 This module has few imports, so that it starts in about 20 ms.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import select

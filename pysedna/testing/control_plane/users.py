@@ -4,8 +4,6 @@ Service accounts are used instead of entries in the API server's token file, bec
 require a restart of the API server, and works on any cluster.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Mapping, Sequence
@@ -22,7 +20,7 @@ from pysedna.testing.control_plane.install import wait_until
 _TOKEN_SECONDS = 86_400
 _RBAC = "rbac.authorization.k8s.io"
 
-Rule = Mapping[str, Any]
+type Rule = Mapping[str, Any]
 """A PolicyRule: verbs, apiGroups, resources, resourceNames, nonResourceURLs."""
 
 

@@ -1,7 +1,5 @@
 """The summary of what a successful call of `assert_converges` has tested, and what it has left out."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Collection

@@ -5,8 +5,6 @@ to that object's values, because arbitrary values would mostly test how a contro
 without a schema, the structure and types are inferred from the object.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections import deque
@@ -23,7 +21,7 @@ _DEPTH = 3  # how many levels to descend into fields that the schema declares bu
 _TRIES = 3
 _TYPES = {bool: "boolean", int: "integer", float: "number", str: "string", list: "array", dict: "object"}
 
-Path = tuple[str | int, ...]
+type Path = tuple[str | int, ...]
 
 
 class EditedField(NamedTuple):

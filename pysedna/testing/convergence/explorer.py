@@ -6,8 +6,6 @@ Acto (Gu et al., SOSP 2023).
 An *input* is one of the initial `objects` that were passed to `assert_converges`, such as a Secret.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

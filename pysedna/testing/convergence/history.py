@@ -9,8 +9,6 @@ did not affect the field, the controller has failed to update the field. If the 
 may describe that change on purpose, but only the controller's author can know for sure.
 """
 
-from __future__ import annotations
-
 from functools import reduce
 from typing import Any
 
@@ -18,7 +16,7 @@ from pysedna.testing.apiserver.builtin.kinds import BUILT_IN
 from pysedna.testing.convergence import states
 from pysedna.testing.convergence.scenario import StepRecord
 
-Path = tuple[str, ...]
+type Path = tuple[str, ...]
 """A kind, followed by the keys that lead to a field. A status condition is identified by its type."""
 
 _CONDITIONS = ("status", "conditions")

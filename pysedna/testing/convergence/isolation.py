@@ -1,7 +1,5 @@
 """Keeps the code under test from reaching real systems, because the check invents deletions and repeats every call."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 import sys

@@ -1,7 +1,5 @@
 """Compares a run with the run without faults, and formats the failure report. All functions are pure."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Intercepts the log of a run. This reveals exceptions that the library or the user's code catches and only logs."""
 
-from __future__ import annotations
-
 import logging
 import sys
 import threading
@@ -32,7 +30,7 @@ def intercepted(note: Callable[[BaseException, str], None], *, silent: bool) -> 
         if threading.current_thread() in unrelated:
             handle(logger, record)
             return
-        error = record.exc_info[1] if record.exc_info else sys.exc_info()[1]
+        error = record.exc_info[1] if record.exc_info else sys.exception()
         if error is not None and record.levelno >= logging.WARNING:
             note(error, record.name)
         if not silent and is_enabled(logger, record.levelno):

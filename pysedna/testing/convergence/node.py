@@ -7,8 +7,6 @@ container that would restart again and again stays in CrashLoopBackOff after its
 All times are Unix times.
 """
 
-from __future__ import annotations
-
 import math
 import zlib
 from collections.abc import Iterator, Sequence

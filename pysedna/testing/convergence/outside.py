@@ -1,7 +1,5 @@
 """Intercepts a controller's calls to systems outside the cluster, so that faults can be injected into the calls."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 from collections.abc import Callable, Iterator, Sequence
@@ -10,7 +8,7 @@ from types import FunctionType
 from typing import Any
 from unittest import mock
 
-Around = Callable[[str], AbstractContextManager[None]]
+type Around = Callable[[str], AbstractContextManager[None]]
 _FUNCTIONS = (FunctionType, staticmethod, classmethod)
 
 

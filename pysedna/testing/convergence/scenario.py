@@ -1,7 +1,5 @@
 """The data types for the input of a run (`Scenario`, `Fault`) and for its result (`ScenarioRun`, `StepRecord`)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -38,7 +36,7 @@ FAULTS = {
     "old-leader": "the leader stalls while it sends write {}, and another replica takes over",
     "restore": "all objects are restored from a backup, without uids, owner references and status",
 }
-Step = Callable[["FakeClient"], object]
+type Step = Callable[[FakeClient], object]
 
 
 class Fault(NamedTuple):

@@ -3,8 +3,6 @@
 The *budget* is the limit on the total number of writes and reconciles in all runs.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence

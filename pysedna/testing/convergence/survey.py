@@ -1,7 +1,5 @@
 """Inspects a converged cluster to find out which objects are ready and which objects are kept on purpose."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

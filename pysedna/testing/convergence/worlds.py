@@ -1,7 +1,5 @@
 """`Worlds`: all simulated clusters of one run. An operator has only its own, and a hub has its members too."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial

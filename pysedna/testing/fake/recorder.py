@@ -1,7 +1,5 @@
 """`FakeRecorder`: an event recorder for tests, which keeps the events instead of sending them to an API server."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass
 

@@ -6,8 +6,6 @@ at most two major versions. The descriptor pool is private, so that another copy
 does not cause a conflict.
 """
 
-from __future__ import annotations
-
 from importlib.resources import files
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Fixtures for tests with other clients: kubectl, and objects for it."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """client-go: runs the program in the folder `clientgo` against the cluster."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """kubectl, command by command."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The official Python client: typed API, dynamic client, watch."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path

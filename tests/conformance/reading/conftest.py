@@ -3,8 +3,6 @@
 The tests share the clusters, so each uses its own namespace or definition.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Iterator
 

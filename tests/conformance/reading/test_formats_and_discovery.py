@@ -1,7 +1,5 @@
 """Response formats (whole objects, metadata, tables) and discovery."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

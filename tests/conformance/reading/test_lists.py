@@ -1,7 +1,5 @@
 """get and list: pages, versions, selectors, and refused requests."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Watches: which events they send, in which order, and how they end."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import time

@@ -4,8 +4,6 @@ Each test uses the fixture `cluster`, directly or indirectly, so it runs on the 
 Unless it is marked `needs_cluster`, it also runs on a `FakeClient`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Requests whose errors are returned, not raised."""
 
-from __future__ import annotations
-
 import json
 
 from informers.errors import ApiError

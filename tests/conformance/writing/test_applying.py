@@ -1,7 +1,5 @@
 """Server-side apply: who owns a field, conflicts, and what is removed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
@@ -11,7 +9,7 @@ from informers.objects.views import Json
 from tests.conformance.manifests import bound_pod, workload
 from tests.conformance.writing.raw_client import RawClient
 
-Make = Callable[..., Json]
+type Make = Callable[..., Json]
 
 TEXT = {"type": "string"}
 

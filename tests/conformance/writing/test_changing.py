@@ -1,7 +1,5 @@
 """Updates: immutable metadata, conflicts, the status subresource, generation, scale."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest
@@ -10,7 +8,7 @@ from informers.objects.views import Json
 from tests.conformance.manifests import bound_pod, workload
 from tests.conformance.writing.raw_client import RawClient
 
-Make = Callable[..., Json]
+type Make = Callable[..., Json]
 
 
 @pytest.fixture

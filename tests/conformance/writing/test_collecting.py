@@ -1,7 +1,5 @@
 """Garbage collection: which dependents are deleted, kept or waited for."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
@@ -13,7 +11,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.needs_cluster
 
-Family = Callable[..., Json]
+type Family = Callable[..., Json]
 
 FINALIZER = "example.com/hold"
 

@@ -1,7 +1,5 @@
 """Creating objects: names, namespaces, fields set by the server, dry run."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """What a deletion without a propagation policy does, for every built-in kind of the embedded cluster."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Deleting objects: responses, preconditions, finalizers, grace periods, propagation, collections, namespaces."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Leases: validation, conflicts, and electors that share one."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any

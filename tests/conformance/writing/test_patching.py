@@ -1,7 +1,5 @@
 """JSON patch, merge patch and strategic merge patch: results, errors, and merged lists."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
@@ -11,7 +9,7 @@ from informers.objects.views import Json
 from tests.conformance.manifests import workload
 from tests.conformance.writing.raw_client import RawClient
 
-Make = Callable[..., Json]
+type Make = Callable[..., Json]
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """Schemas of custom resources: pruning, defaults and validation, field by field."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
@@ -11,8 +9,8 @@ from informers.objects.views import Json
 from tests.conformance.writing.raw_client import RawClient
 from tests.support.waiting import eventually
 
-Make = Callable[..., Json]
-Define = Callable[..., str]
+type Make = Callable[..., Json]
+type Define = Callable[..., str]
 
 
 def _object(**properties: Json) -> Json:

@@ -1,7 +1,5 @@
 """Every way to write an object stores the same text, although the server reads an apply request as YAML."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 

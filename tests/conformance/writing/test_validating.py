@@ -1,7 +1,5 @@
 """Validation errors of built-in objects, on both clusters and on `FakeClient`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Admission webhooks: which are asked, with what, and what their answers do."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -5,8 +5,6 @@ annotations. Each change on the server is judged when it happens, and the whole 
 converged.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import os

@@ -9,7 +9,7 @@ from pysedna.controller.diff.dry_run import DryRun
 from pysedna.controller.diff.report import Preview
 from pysedna.controller.diff.runner import Runner
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 OWNER, CONFIG_MAP, SECRET, SERVICE = ("v1", "ServiceAccount"), ("v1", "ConfigMap"), ("v1", "Secret"), ("v1", "Service")
 NAMESPACE, JOB = ("v1", "Namespace"), ("batch/v1", "Job")
 DEPLOYMENT, STATEFUL_SET = ("apps/v1", "Deployment"), ("apps/v1", "StatefulSet")

@@ -1,7 +1,5 @@
 """The functions that write children never take an object that is not theirs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

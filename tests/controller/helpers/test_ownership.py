@@ -1,7 +1,5 @@
 """Owner references and the mapping from children to owners."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

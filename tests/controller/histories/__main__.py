@@ -1,7 +1,5 @@
 """Plays random histories of a reconciler on a real control plane, and counts those that end right."""
 
-from __future__ import annotations
-
 import sys
 import time
 

@@ -13,8 +13,8 @@ from pysedna import Context, CustomResource, Manager, Owns, Status
 from tests.controller.histories.world import CONFIG_MAP, JOB, SECRET, World
 from workqueue import ItemExponentialFailureRateLimiter
 
-Stages = list[list[Json]]
-Applying = Callable[[str, Context], AbstractContextManager[None]]
+type Stages = list[list[Json]]
+type Applying = Callable[[str, Context], AbstractContextManager[None]]
 """Surrounds each call of `apply_children`. It gets a text that names the reconciler and the App."""
 
 

@@ -1,7 +1,5 @@
 """`Network`: decides what happens to the requests and watches of the replicas, and logs it."""
 
-from __future__ import annotations
-
 import json
 import random
 import time

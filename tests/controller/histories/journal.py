@@ -1,7 +1,5 @@
 """`Journal`: the log of one history, and the problems that make the history wrong."""
 
-from __future__ import annotations
-
 import logging
 import time
 import traceback

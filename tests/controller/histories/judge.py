@@ -1,7 +1,5 @@
 """`Judge`: compares the cluster with what the guide on reconcilers promises once the faults have stopped."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 

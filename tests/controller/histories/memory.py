@@ -1,7 +1,5 @@
 """Finds what a manager still holds of deleted objects, by following every reference from it."""
 
-from __future__ import annotations
-
 import gc
 import logging
 from collections import deque

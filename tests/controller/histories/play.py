@@ -4,8 +4,6 @@ A slow machine must not make a history wrong. So nothing has to happen by a cert
 state is right and the operator is idle, and only a wrong one uses up its patience.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Callable, Iterator, Sequence

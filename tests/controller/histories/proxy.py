@@ -1,7 +1,5 @@
 """`Proxy`: a server in front of the API server. A function decides on each request, and watches can be held."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -1,7 +1,5 @@
 """Runs many histories of any kind: reads the seeds from the command line, plays them, and counts the endings."""
 
-from __future__ import annotations
-
 import argparse
 import multiprocessing
 import os

@@ -1,7 +1,5 @@
 """`User`: creates, edits and deletes Apps and their children, and remembers what the judge has to allow for."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable, Sequence

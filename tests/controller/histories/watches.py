@@ -1,7 +1,5 @@
 """`Watches`: passes every version of some objects to a function. Unlike an informer, it never skips a version."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable
 

@@ -3,8 +3,6 @@
 The operator replaces a lost Secret, and a Job that has run twice looks like one that has run once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from informers import Object

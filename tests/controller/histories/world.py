@@ -1,7 +1,5 @@
 """`World`: the part of the cluster that belongs to one history, and the log of that history."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Sequence
 
@@ -10,7 +8,7 @@ from informers.objects.views import Json
 from tests.controller.histories.journal import Journal
 from tests.controller.histories.scenario import Scenario
 
-Kind = tuple[str, str]
+type Kind = tuple[str, str]
 
 CONFIG_MAP, SECRET, JOB = ("v1", "ConfigMap"), ("v1", "Secret"), ("batch/v1", "Job")
 CONTROLLER_LABEL = "pysedna.io/controller"

@@ -1,7 +1,5 @@
 """`async def reconcile`: it is awaited on the manager's event loop, and cancelled when its run is over."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The throttle of child writes in a busy operator: only the time in which an object needs no reconcile is a rest."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A controller without a manager: when a reconcile may start, and that a key is kept until then."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """The debug log tells why a reconcile ran, what it sent, how long it took and what follows."""
 
-from __future__ import annotations
-
 import logging
 
 import pytest

@@ -1,7 +1,5 @@
 """Which objects a controller reconciles first when there are many."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

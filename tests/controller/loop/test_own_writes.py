@@ -1,7 +1,5 @@
 """A controller reads its own writes: a key does not run before the caches show what its last reconcile wrote."""
 
-from __future__ import annotations
-
 import copy
 import threading
 from typing import Any

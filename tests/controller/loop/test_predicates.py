@@ -1,7 +1,5 @@
 """Which changes reach the queue."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

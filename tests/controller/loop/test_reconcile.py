@@ -1,7 +1,5 @@
 """What a controller does with the outcomes of its reconcile, and what a run is given."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import logging

@@ -1,7 +1,5 @@
 """What the outcome of a reconcile means for its key: the requeue matrix."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers.errors import ConflictError

@@ -1,7 +1,5 @@
 """From events to keys in the queue."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from informers import ObjectKey, Reason

@@ -1,7 +1,5 @@
 """How soon an object is reconciled again, however often it changes."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

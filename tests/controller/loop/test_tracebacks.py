@@ -1,7 +1,5 @@
 """The log shows the traceback of an error once; the retries that fail in the same way take one line each."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from functools import partial

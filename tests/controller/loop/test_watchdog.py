@@ -1,7 +1,5 @@
 """A reconcile that does not return is logged with its key, and with a stack that starts in the user's code."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import threading

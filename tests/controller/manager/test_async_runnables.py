@@ -1,7 +1,5 @@
 """An async function that is passed to `Manager.add`: where it runs, and how it ends."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import AsyncIterator, Callable

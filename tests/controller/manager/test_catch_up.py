@@ -1,7 +1,5 @@
 """A new leader acts only on caches that are at least as new as its election."""
 
-from __future__ import annotations
-
 import threading
 from queue import SimpleQueue
 from types import SimpleNamespace

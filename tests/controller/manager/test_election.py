@@ -1,7 +1,5 @@
 """Managers that elect one of them: who acts, who takes over, and what a lost lease means."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from queue import SimpleQueue

@@ -1,7 +1,5 @@
 """The events of a manager: written, counted, logged, and flushed at the stop."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from typing import Any

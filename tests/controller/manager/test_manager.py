@@ -1,7 +1,5 @@
 """A manager's life against an API server over HTTP: what is called when, and how it ends."""
 
-from __future__ import annotations
-
 import logging
 import os
 import re

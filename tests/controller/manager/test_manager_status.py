@@ -1,7 +1,5 @@
 """What a manager tells about itself without a request, and the pages that it serves."""
 
-from __future__ import annotations
-
 import sys
 import time
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Groups of runnables."""
 
-from __future__ import annotations
-
 import threading
 
 import pytest

@@ -1,7 +1,5 @@
 """A manager over `FakeClient`: how users test their own controllers without a server."""
 
-from __future__ import annotations
-
 import threading
 from typing import Any
 

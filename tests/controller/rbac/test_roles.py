@@ -13,7 +13,7 @@ from pysedna.testing import ControlPlane, FakeClient
 from tests.support.waiting import eventually
 
 GROUP = "rbac.authorization.k8s.io"
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 
 def rule(group: str, resource: str, verb: str, *names: str) -> Json:

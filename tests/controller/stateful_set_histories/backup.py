@@ -4,8 +4,6 @@ Velero creates claims and pods first, and then the other kinds in the alphabetic
 comes before its StatefulSet. A restored object has no uid, owner references or status, but it keeps its managed fields.
 """
 
-from __future__ import annotations
-
 from informers import AlreadyExistsError, Client, NotFoundError, Object
 from informers.kinds import POD
 from informers.objects.views import Json

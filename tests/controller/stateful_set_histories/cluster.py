@@ -1,7 +1,5 @@
 """The cluster that all histories share, and `SlowController`, which slows the StatefulSet controller for one."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

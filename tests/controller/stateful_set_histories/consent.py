@@ -4,8 +4,6 @@ The user records each action before sending it. When a round has converged, the 
 so that an action never explains a deletion in a later round.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from informers import Object

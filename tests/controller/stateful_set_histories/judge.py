@@ -1,7 +1,5 @@
 """The state to which a round must converge once the faults have stopped. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from informers import Object

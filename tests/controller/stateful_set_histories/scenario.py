@@ -1,7 +1,5 @@
 """`Scenario`: the choices that hold for a whole history. Pure."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 from typing import Literal

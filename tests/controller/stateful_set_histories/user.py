@@ -1,7 +1,5 @@
 """`User`: everyone but the operator who changes a Database or its StatefulSet, including the autoscaler."""
 
-from __future__ import annotations
-
 import random
 import re
 import time

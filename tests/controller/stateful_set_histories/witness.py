@@ -3,8 +3,6 @@
 The state at the end would not show those deletions, because the StatefulSet controller creates both again.
 """
 
-from __future__ import annotations
-
 from informers import Object
 from informers.kinds import POD
 from tests.controller.histories.watches import Watches

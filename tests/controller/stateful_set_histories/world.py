@@ -1,7 +1,5 @@
 """`World`: the namespaces of one history and its log. `State`: the objects in the current namespace."""
 
-from __future__ import annotations
-
 import secrets
 from collections import Counter
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """What `Manager.webhook` accepts, and the configurations that follow from it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

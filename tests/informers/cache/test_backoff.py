@@ -1,7 +1,5 @@
 """How long a reflector waits, and what errors mean to it."""
 
-from __future__ import annotations
-
 import logging
 
 import pytest

@@ -1,7 +1,5 @@
 """Callbacks that do to their informer what they had better not: it must not stand still for it."""
 
-from __future__ import annotations
-
 import threading
 
 from informers import InformerStatus, Registration

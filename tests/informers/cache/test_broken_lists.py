@@ -1,7 +1,5 @@
 """Lists that no good server gives: pages that lead nowhere."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import MalformedResponseError, ReflectorConfig, Resource

@@ -1,7 +1,5 @@
 """Handlers, filters, transforms and index functions are foreign code: whatever they do, the informer goes on."""
 
-from __future__ import annotations
-
 import sys
 import threading
 

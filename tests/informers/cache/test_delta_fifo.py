@@ -1,7 +1,5 @@
 """The queue of deltas, rule by rule; many names are those of client-go's own tests."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor

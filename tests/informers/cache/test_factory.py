@@ -1,7 +1,5 @@
 """The factory: one informer for each kind and scope, started and stopped together."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Index functions for fields: what they find, and what they do with what is not there or is no text."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Stopped informers and closed clients are freed as soon as nothing refers to them, without the garbage collector."""
 
-from __future__ import annotations
-
 import itertools
 import weakref
 

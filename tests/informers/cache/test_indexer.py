@@ -1,7 +1,5 @@
 """The indexer: a store by key, exact indices, and nothing half done."""
 
-from __future__ import annotations
-
 import random
 from concurrent.futures import ThreadPoolExecutor, wait
 

@@ -1,7 +1,5 @@
 """Informers against API servers over HTTP: dropped watches, 410, kinds that come and go, dead servers."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from dataclasses import replace

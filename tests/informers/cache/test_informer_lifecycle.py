@@ -1,7 +1,5 @@
 """Shared informers: resyncs, waits that explain themselves, kinds that come and go, and how all of it ends."""
 
-from __future__ import annotations
-
 import threading
 import time
 

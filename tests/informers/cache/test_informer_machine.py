@@ -4,8 +4,6 @@ The same session is played by Hypothesis against the informer, and by dice again
 broken on purpose: each kind of damage has to be found, or the session would show nothing.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """What an informer says of itself: how fresh it is, what it waits for and why, what it could not read."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from dataclasses import replace

@@ -4,8 +4,6 @@ The docstring of a test names the case that it stands for. Where we decide diffe
 docs/internals/informers.md says so, and the case is ours.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 import tracemalloc

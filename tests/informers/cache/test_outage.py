@@ -1,7 +1,5 @@
 """How often all informers of a client together ask a server that is down or overloaded, and how soon they are back."""
 
-from __future__ import annotations
-
 import heapq
 import random
 

@@ -1,7 +1,5 @@
 """A handler's waiting events: nothing merged below the bound, legal histories above it."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

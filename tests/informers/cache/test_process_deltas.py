@@ -1,7 +1,5 @@
 """What deltas mean to a cache, as a table: the cached version, the deltas, the events, what is cached then."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import Delta, DeltaType, Tombstone

@@ -1,7 +1,5 @@
 """A projection maps each cached key to a value, and behaves like an index."""
 
-from __future__ import annotations
-
 import contextvars
 import queue
 import threading

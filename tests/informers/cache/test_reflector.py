@@ -1,7 +1,5 @@
 """The reflector's threads: what is asked reaches the source, what is answered reaches the sink, and all of it ends."""
 
-from __future__ import annotations
-
 import gc
 import threading
 import weakref

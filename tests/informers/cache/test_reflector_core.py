@@ -1,7 +1,5 @@
 """The reflector protocol as tables: what was answered, what is asked next."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import ReflectorConfig

@@ -1,7 +1,5 @@
 """The reflector protocol where the kind itself is not there: not yet, or not any more."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import ReflectorConfig

@@ -1,7 +1,5 @@
 """Whatever a server answers, and however fast, it is never asked in a loop; and a good one is always synced with."""
 
-from __future__ import annotations
-
 import random
 
 from hypothesis import given, settings

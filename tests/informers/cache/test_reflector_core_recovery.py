@@ -1,7 +1,5 @@
 """How soon a watch resumes after an outage: when the backoff resets, how long it grows, and what is reported."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import ReflectorConfig

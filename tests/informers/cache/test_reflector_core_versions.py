@@ -1,7 +1,5 @@
 """Versions as the protocol takes them: how they compare, and what a list without one is worth."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import ReflectorConfig

@@ -1,7 +1,5 @@
 """Shared informers: cache first, then handlers; late handlers miss nothing."""
 
-from __future__ import annotations
-
 import threading
 import time
 

@@ -1,7 +1,5 @@
 """Between reflector and queue: runs of changes go over together, and an error is that of one object only."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import (

@@ -259,7 +259,7 @@ def many_objects(source, count=300):
 def kept_in_each_pass(objects, read, passes=3):
     """Return how many values each further loop gets without decoding them again."""
     values = [[read(obj) for obj in objects] for _ in range(passes)]
-    return [sum(map(operator.is_, *pair)) for pair in itertools.pairwise(values)]
+    return [sum(map(operator.is_, *pair, strict=False)) for pair in itertools.pairwise(values)]
 
 
 @pytest.mark.parametrize("read", [lambda obj: obj["data"], lambda obj: obj.labels, lambda obj: obj.metadata])

@@ -1,7 +1,5 @@
 """Which events are written, and how."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The recorder never blocks, its flush is bounded, and its failures are logged."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

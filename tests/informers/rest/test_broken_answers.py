@@ -1,7 +1,5 @@
 """Answers that no good server gives: fields of any name, nesting without end, texts that never stop being new."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

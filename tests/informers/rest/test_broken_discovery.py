@@ -1,7 +1,5 @@
 """Discovery documents as careless servers write them."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import MalformedResponseError

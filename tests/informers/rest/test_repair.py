@@ -1,7 +1,5 @@
 """Invalid text becomes U+FFFD as in Go, and the depth of JSON is measured and cut without recursion."""
 
-from __future__ import annotations
-
 import json
 
 import msgspec

@@ -1,7 +1,5 @@
 """The shipped source behaves as an API server does where informers can tell."""
 
-from __future__ import annotations
-
 import threading
 
 import pytest

@@ -1,7 +1,5 @@
 """The shipped checks: what cannot be is found and named, and what can be is let pass."""
 
-from __future__ import annotations
-
 import threading
 
 import pytest

@@ -1,7 +1,5 @@
 """Servers on loopback sockets that misbehave as told: the tests write the bytes themselves."""
 
-from __future__ import annotations
-
 import json
 import socket
 import ssl
@@ -86,7 +84,7 @@ class Connection:
                 return
 
 
-Handler = Callable[[Connection, Asked], None]
+type Handler = Callable[[Connection, Asked], None]
 
 
 class Server:
@@ -130,7 +128,7 @@ class Server:
                 with self._lock:
                     self.asked.append(request)
                 self.handler(connection, request)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             pass  # the client went away, or the handler closed the connection
         finally:
             if connection is not None:

@@ -1,7 +1,5 @@
 """While an API server is away, whatever stands before it answers. None of that says anything about objects."""
 
-from __future__ import annotations
-
 import json
 import socket
 import threading

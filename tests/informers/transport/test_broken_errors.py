@@ -1,7 +1,5 @@
 """Errors whose bodies are hard to read are still errors of the API."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import InternalError

@@ -1,7 +1,5 @@
 """Bodies in chunks: read whole whatever the chunks are, and the connection is good for the next request."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """When a configuration is loaded again: regularly, and after failures, but not for each of them."""
 
-from __future__ import annotations
-
 import threading
 import time
 

@@ -1,7 +1,5 @@
 """A request that began during a leader's term is not repeated after the term. The elector has a fake clock."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """A list of a reflector may be of any size: what comes at a pace is not cut off, what drips is."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

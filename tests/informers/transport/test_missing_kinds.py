@@ -1,7 +1,5 @@
 """What a 404 means: the object does not exist, the kind is not served, or nobody knows."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import ApiError, KindNotFoundError, NotFoundError, ServiceUnavailableError

@@ -1,7 +1,5 @@
 """An object with invalid text or very deep nesting harms only itself, in whichever field and response it arrives."""
 
-from __future__ import annotations
-
 import json
 import logging
 import sys

@@ -1,7 +1,5 @@
 """A client that runs for years can always connect again, whatever happens to files, certificates and addresses."""
 
-from __future__ import annotations
-
 import base64
 import json
 import logging

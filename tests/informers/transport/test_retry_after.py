@@ -1,7 +1,5 @@
 """The wish that a server may send with a refusal: seconds, or the moment from which to ask again."""
 
-from __future__ import annotations
-
 import time
 from email.utils import formatdate
 

@@ -1,7 +1,5 @@
 """Credentials that somebody replaces while a client runs are picked up in time: token files, client certificates."""
 
-from __future__ import annotations
-
 import ssl
 import stat
 import sys

@@ -1,7 +1,5 @@
 """One reader finds out that a server does not stream lists of a resource; the others of that client need not."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -3,8 +3,6 @@
 One seed is shown whole: the script, what both sides asked, and what both were shown; of many, those that went wrong.
 """
 
-from __future__ import annotations
-
 import sys
 import tempfile
 import time

@@ -1,12 +1,10 @@
 """What goes over the wire: answers whole and streamed, and the spellings that refusals have in servers of all ages."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, field
 from typing import Any
 
-Body = dict[str, Any]
+type Body = dict[str, Any]
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,5 @@
 """Plays sessions to client-go's shared informer: the program `tests/kube/clientgo/informer`, one process for many."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import threading

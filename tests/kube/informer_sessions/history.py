@@ -5,8 +5,6 @@ in `WE_DO` only, client-go what is in `CLIENT_GO_DOES`; docs/internals/informers
 differences.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Plays a session to our informer."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Mapping
 from typing import Any

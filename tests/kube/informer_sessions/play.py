@@ -1,7 +1,5 @@
 """Plays one script to both sides, each on its own run of it, and says what is wrong."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor

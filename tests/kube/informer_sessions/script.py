@@ -5,8 +5,6 @@ meanwhile, `answer` refuses the request, and a watch that is opened shows `strea
 fit the request is honest. After the last act the server serves quietly, heals what was garbled, and adds the marker.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, fields, replace
 

@@ -3,8 +3,6 @@
 The path of a session is ``/<id>/<side>``; under it is an API server with one kind. Runs on a thread of its own.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

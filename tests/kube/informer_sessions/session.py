@@ -1,7 +1,5 @@
 """One side's run of a script: pure, from the requests that come to what is answered."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -41,7 +39,7 @@ class Line:
     readable: bool = True
 
 
-Lines = list[Line | float]  # with pauses, in seconds
+type Lines = list[Line | float]  # with pauses, in seconds
 
 
 class Session:

@@ -1,12 +1,10 @@
 """What the server of a session holds: objects with versions, the history of every write, and how far it forgot it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-Body = dict[str, Any]
+type Body = dict[str, Any]
 
 
 @dataclass(frozen=True)

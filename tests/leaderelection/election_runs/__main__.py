@@ -1,7 +1,5 @@
 """Plays elections with faults: ``make soak SOAK_ARGS=17`` for one seed, ``1-1000`` for many, by default 20 new ones."""
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

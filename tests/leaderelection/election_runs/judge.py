@@ -7,8 +7,6 @@ processes run: the stalls that they have measured are added to these bounds.
 A ``due`` entry lists candidates, separated by spaces, of which one must soon become the leader.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

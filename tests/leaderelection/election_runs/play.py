@@ -1,7 +1,5 @@
 """Plays a schedule of faults to an API server and three candidates, each a process in its own network."""
 
-from __future__ import annotations
-
 import itertools
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence

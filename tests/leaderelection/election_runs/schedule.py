@@ -1,7 +1,5 @@
 """Draws the faults of a run from a seed."""
 
-from __future__ import annotations
-
 import random
 from enum import StrEnum
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Real BPF maps and programs. Tests that use these fixtures are skipped where the kernel does not allow them."""
 
-from __future__ import annotations
-
 import errno
 import os
 import signal

@@ -1,7 +1,5 @@
 """The agent with the backend `map`, from a file of pods to a real BPF map."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

@@ -1,7 +1,5 @@
 """`probe` says what works, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`CgroupIds` finds the keys of the BPF map, in a real hierarchy."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The third part of `pysedna qrm --demo`, with real maps: it shows what the kernel has, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

@@ -4,8 +4,6 @@ Most tests give it structures that harness.bpf.c makes up, so that a table can h
 real processes. Released kernels have no such hook, so only tests/e2e/test_map.py attaches it.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import subprocess

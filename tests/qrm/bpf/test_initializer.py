@@ -1,7 +1,5 @@
 """`MapInitializer` gets the map and attaches a program, and each may fail without hurting the rest."""
 
-from __future__ import annotations
-
 import errno
 import io
 import os
@@ -31,7 +29,7 @@ def registry() -> InitRegistry:
     return InitRegistry()
 
 
-Make = Callable[..., MapInitializer]
+type Make = Callable[..., MapInitializer]
 
 
 @pytest.fixture

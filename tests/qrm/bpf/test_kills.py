@@ -1,7 +1,5 @@
 """Kills by the kernel are reported: from its log as a table, and from real ones."""
 
-from __future__ import annotations
-
 import errno
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """`HashMap` on the real kernel."""
 
-from __future__ import annotations
-
 import errno
 import os
 import threading

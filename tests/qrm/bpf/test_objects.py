@@ -1,7 +1,5 @@
 """`BpfObject` loads object files with libbpf, and says why if it cannot."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

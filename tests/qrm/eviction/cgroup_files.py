@@ -1,7 +1,5 @@
 """The memory files of cgroups, in an ordinary directory. All sizes are MiB."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from qrm.demo.sandbox import MIB

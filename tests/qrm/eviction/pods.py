@@ -1,7 +1,5 @@
 """Pods for the tests of evictions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from qrm.demo.sandbox import MIB, annotations_for

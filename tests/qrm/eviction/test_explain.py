@@ -1,7 +1,5 @@
 """What `pysedna qrm explain` says about the kubelet."""
 
-from __future__ import annotations
-
 from qrm.demo.sandbox import MIB
 from qrm.eviction.explain import explain_evictions
 from tests.qrm.eviction.pods import info

@@ -1,7 +1,5 @@
 """The kubelet's evictions are reported. tests/kube/test_eviction.py has those of the agent."""
 
-from __future__ import annotations
-
 import queue
 from collections.abc import Iterator
 from pathlib import Path

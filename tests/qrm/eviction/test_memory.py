@@ -1,7 +1,5 @@
 """Memory is measured as the kubelet measures it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Which pod the agent evicts, and when it evicts none."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The kubelet's order, what it is computed from, and how an eviction is recognized."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Which entries the BPF map should have, and what to change."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """What `pysedna qrm explain` says."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

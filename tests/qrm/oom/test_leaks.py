@@ -1,7 +1,5 @@
 """Whatever leaks, the agent spares Guaranteed pods and host services. The kernel is simulated by its formula."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -73,7 +71,7 @@ def with_map(running: Sequence[Container]) -> Container:
     )
 
 
-Backend = Callable[[Sequence[Container]], Container]
+type Backend = Callable[[Sequence[Container]], Container]
 each_backend = pytest.mark.parametrize("backend", [with_score_adj, with_map])
 
 

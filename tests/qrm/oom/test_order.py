@@ -1,7 +1,5 @@
 """Which pod the kernel kills: by its own rules, and with the `oom_score_adj` values of this package."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import permutations
 

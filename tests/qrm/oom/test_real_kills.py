@@ -1,7 +1,5 @@
 """Real kills for lack of memory, in a cgroup with a limit of its own. `python -m tests.qrm.oom.trials` runs more."""
 
-from __future__ import annotations
-
 import pytest
 
 from qrm import QrmError

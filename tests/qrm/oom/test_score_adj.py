@@ -1,7 +1,5 @@
 """The backend for stock kernels, on real processes in real cgroups. Nothing is killed for lack of memory here."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import os

@@ -1,7 +1,5 @@
 """New containers are noticed through their cgroups, with real inotify and real processes."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import secrets

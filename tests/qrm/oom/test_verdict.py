@@ -1,7 +1,5 @@
 """Each kill is judged: whom it hit, and whether a less important pod was still running."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -4,8 +4,6 @@
 one of them grows until it is killed itself.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """What the memory plugin understands of the resource manager's requests."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Which NUMA nodes containers get, and when there is no room for them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection
 from dataclasses import replace
@@ -306,7 +304,7 @@ class Allocations(RuleBasedStateMachine):
                 changed = self.memory.allocate(wanted, hints[-1].nodes if hints else ())
             else:
                 changed = self.memory.allocate(wanted, hint)
-        except (NotEnoughMemory, InvalidRequest):
+        except NotEnoughMemory, InvalidRequest:
             assert hint is not None or not hints, "what is offered is given"
             return
         assert changed.allocate(wanted, hint or ()) is changed, "a repeated request changes nothing"

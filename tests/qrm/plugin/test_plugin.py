@@ -1,7 +1,5 @@
 """The memory plugin over real sockets, with a resource manager like the kubelet's."""
 
-from __future__ import annotations
-
 import json
 import socket
 import tempfile

@@ -1,7 +1,5 @@
 """The messages of the plugin protocol are those that the .proto files define, and that Katalyst uses."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path
@@ -16,7 +14,7 @@ from qrm.plugin.protocol import pluginregistration_pb2, resourceplugin_pb2
 FOLDER = Path(qrm.plugin.protocol.__file__).parent
 ORIGINAL = "KATALYST_PROTO"
 
-Definitions = dict[str, dict[str, tuple[str, int]]]
+type Definitions = dict[str, dict[str, tuple[str, int]]]
 
 
 def in_proto(text: str) -> Definitions:

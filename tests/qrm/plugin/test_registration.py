@@ -1,7 +1,5 @@
 """When the plugin creates its socket, and when it asks to be registered."""
 
-from __future__ import annotations
-
 from qrm.plugin.registration import FIRST_DELAY, LONGEST_DELAY, FileId, Registration, Step
 
 OURS, OURS_AGAIN, MANAGER, MANAGER_AGAIN = (FileId(1, inode, 0) for inode in range(4))

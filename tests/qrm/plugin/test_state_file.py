@@ -1,7 +1,5 @@
 """The state file of the memory plugin, which must survive whatever happens to the agent."""
 
-from __future__ import annotations
-
 import random
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """`pysedna webhook` as a process."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal
@@ -20,7 +18,7 @@ REVIEW = b"""{"request": {
     "uid": "a", "operation": "CREATE", "kind": {"group": "", "version": "v1", "kind": "Pod"},
     "resource": {"group": "", "version": "v1", "resource": "pods"}, "object": {"metadata": {"name": "web"}}
 }}"""
-Issue = Callable[[str], tuple[Path, Path]]
+type Issue = Callable[[str], tuple[Path, Path]]
 
 
 def test_the_webhook_serves_reviews_health_and_metrics_until_it_is_stopped(issue: Issue) -> None:

@@ -1,7 +1,5 @@
 """The objects that `pysedna webhook --print-config` prints."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable
 from pathlib import Path

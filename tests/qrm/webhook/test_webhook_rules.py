@@ -1,7 +1,5 @@
 """What the webhook decides about a pod."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The generated CRDs: upstream's names and fields, structural, small, and strict where upstream is not."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -54,7 +52,9 @@ def validate(part: Any, schema: Mapping[str, Any]) -> None:
 def samples() -> Iterator[Any]:
     """The manifests as text: parsing takes long, and every run of the tests collects them."""
     for path in sorted(SAMPLES.glob("*.yaml")):
-        for number, document in enumerate(re.split(r"^---\n", path.read_text().removeprefix("---\n"), flags=re.M)):
+        for number, document in enumerate(
+            re.split(r"^---\n", path.read_text().removeprefix("---\n"), flags=re.MULTILINE)
+        ):
             yield pytest.param(document, id=f"{path.stem}-{number}")
 
 

@@ -1,7 +1,5 @@
 """The Sedna kinds on the embedded cluster and on a real control plane."""
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Callable
@@ -17,7 +15,7 @@ from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.api.common import API_VERSION
 from tests.support.cluster import Cluster
 
-Change = Callable[[Json], object]
+type Change = Callable[[Json], object]
 HERE = Path(__file__).parent
 TIMER = "start and end must differ; for the whole day, use 00:00 and 24:00"
 OUTPUT = "spec: Invalid value: credentialName is required if outputDir is in an S3 store"

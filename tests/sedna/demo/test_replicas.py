@@ -1,7 +1,5 @@
 """The managers of the demo come back when they exit."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -17,7 +17,7 @@ from pysedna.sedna.demo.objects import JOB
 from pysedna.sedna.demo.story import Step, Story
 from tests.support.waiting import TIMEOUT
 
-Sabotage = Callable[[Story], None]
+type Sabotage = Callable[[Story], None]
 
 
 def delete_trainer(told: Story) -> None:

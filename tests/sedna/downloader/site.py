@@ -1,7 +1,5 @@
 """An edge node whose pods run the download program, and a web server on loopback."""
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import io
@@ -14,13 +12,12 @@ from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
 from pysedna.sedna.downloader import SETTINGS, program, transfer
 
-S = TypeVar("S", bound=ThreadingHTTPServer)
 LARGE, OTHER = bytes(range(256)) * 1000, bytes(reversed(range(256))) * 1000
 
 
@@ -84,7 +81,7 @@ def tar(files: Mapping[str, bytes], links: Mapping[str, str] | None = None) -> b
 
 
 @contextmanager
-def serving(server: S) -> Iterator[S]:
+def serving[S: ThreadingHTTPServer](server: S) -> Iterator[S]:
     threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
     try:
         yield server

@@ -1,7 +1,5 @@
 """Which files are archives, and what their names and links become."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io

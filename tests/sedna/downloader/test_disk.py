@@ -1,7 +1,5 @@
 """Downloads onto a small file system of their own, which needs root."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The program that downloads a model from a hub, with real sockets and files."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json

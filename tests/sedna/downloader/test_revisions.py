@@ -1,7 +1,5 @@
 """Which downloads the cache keeps for a worker that may have to go back to an earlier pod template."""
 
-from __future__ import annotations
-
 import itertools
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Downloads from `s3` URLs and index files, from a real S3 server behind an HTTP proxy that can fail."""
 
-from __future__ import annotations
-
 import http.client
 import os
 import shutil

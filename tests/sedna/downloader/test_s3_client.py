@@ -1,7 +1,5 @@
 """The hosts to which the requests for a bucket go. The requests are answered before they reach the network."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 from types import SimpleNamespace

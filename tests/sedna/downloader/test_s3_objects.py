@@ -1,7 +1,5 @@
 """Which objects a key selects, in whatever order a store lists them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Downloads from `http` URLs, with real sockets and files."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """Edge servers that are stopped when the test ends."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

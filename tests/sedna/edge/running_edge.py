@@ -1,7 +1,5 @@
 """A server for local controllers, with its ledger in a cluster in memory."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from typing import Any
@@ -65,4 +63,4 @@ class Edge:
         return True
 
 
-StartEdge = Callable[..., Edge]
+type StartEdge = Callable[..., Edge]

@@ -1,7 +1,5 @@
 """What users learn if a node cannot get the credentials of an object."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import ForbiddenError, Object

@@ -1,7 +1,5 @@
 """Many nodes that are cut off all the time: what they should have reaches them within seconds, in little memory."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import threading

@@ -1,7 +1,5 @@
 """Whatever a client sends is a report, nothing, or a `BadFrame`."""
 
-from __future__ import annotations
-
 import base64
 import json
 from contextlib import suppress

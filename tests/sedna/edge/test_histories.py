@@ -1,7 +1,5 @@
 """Whatever happens to nodes and managers, in the end every node has exactly the objects that it should have."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

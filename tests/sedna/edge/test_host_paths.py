@@ -1,7 +1,5 @@
 """Which paths of a node an operator's list allows."""
 
-from __future__ import annotations
-
 import pytest
 
 from pysedna.sedna.edge import HostPaths

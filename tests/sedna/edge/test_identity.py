@@ -1,7 +1,5 @@
 """Who may connect as which node."""
 
-from __future__ import annotations
-
 import json
 import ssl
 from contextlib import suppress

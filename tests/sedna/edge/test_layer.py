@@ -1,7 +1,5 @@
 """The whole layer in a manager, with a cluster in memory and simulated local controllers."""
 
-from __future__ import annotations
-
 import json
 import ssl
 import threading

@@ -1,7 +1,5 @@
 """What a local controller is shown of a learning job."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

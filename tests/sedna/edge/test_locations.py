@@ -1,7 +1,5 @@
 """The locations that a local controller can open."""
 
-from __future__ import annotations
-
 import pytest
 
 from pysedna.sedna.edge.locations import check_location

@@ -1,7 +1,5 @@
 """What the layer asks of the API server, on a real one."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """What clients can make the manager do is rate limited, and a limit loses nothing that counts."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

@@ -1,7 +1,5 @@
 """What reports of local controllers change in the status of their objects."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Which reports on learning jobs count, and what is stored of them."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What a node is sent, in which order and when; with a recorded round of a real local controller."""
 
-from __future__ import annotations
-
 import json
 import math
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Local controllers on real sockets: what they get, who is let in, and what a bad one costs the others."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

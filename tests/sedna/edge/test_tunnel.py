@@ -13,7 +13,7 @@ import trustme
 from pysedna.sedna.edge import tunnel
 from pysedna.serving.addresses import listen
 
-End = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+type End = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 AUTHORITY = trustme.CA()
 MANAGER = AUTHORITY.issue_cert("another-name")
 

@@ -1,7 +1,5 @@
 """Workers on nodes without a local controller report to the manager."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from urllib.error import HTTPError

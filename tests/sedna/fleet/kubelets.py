@@ -4,8 +4,6 @@ The containers follow the state machine of the project's simulated nodes. In add
 can be missing, a URL can expire, and a model can crash its worker.
 """
 
-from __future__ import annotations
-
 import itertools
 import threading
 import time

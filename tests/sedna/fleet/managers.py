@@ -1,7 +1,5 @@
 """`Managers`: two replicas of `pysedna manager`, whose leader a test can kill."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import resource

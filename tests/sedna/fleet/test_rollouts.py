@@ -3,8 +3,6 @@
 Whether a site is down, and which model it serves, is judged by what its simulated kubelet runs.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

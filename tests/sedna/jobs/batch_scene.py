@@ -1,7 +1,5 @@
 """The world of one ReidJob, for tests that move it step by step."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pysedna.sedna.jobs import reid

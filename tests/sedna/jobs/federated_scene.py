@@ -1,7 +1,5 @@
 """The world of one federated learning job, for tests that move it step by step."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pysedna.sedna.jobs import federated_learning

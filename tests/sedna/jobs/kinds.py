@@ -1,7 +1,5 @@
 """Sedna's own kinds of jobs by name, without those of installed plug-ins."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

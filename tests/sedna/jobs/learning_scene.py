@@ -3,8 +3,6 @@
 Time is that of the manager's clock. Everything happens in steps, so a test can stop it anywhere.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -264,4 +262,4 @@ class LearningScene:
         self.cluster.patch(world.POD, name, {"status": status}, subresource="status")
 
 
-NewScene = Callable[..., LearningScene]
+type NewScene = Callable[..., LearningScene]

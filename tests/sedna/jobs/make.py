@@ -1,7 +1,5 @@
 """Jobs, children and references as plain data, made with few words."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Mapping
 from typing import Any

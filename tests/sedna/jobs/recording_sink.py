@@ -1,7 +1,5 @@
 """`RecordingSink`: an edge sink for tests, which keeps the claims instead of sending anything."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterable, Mapping
 

@@ -1,7 +1,5 @@
 """ReidJobs and VideoAnalyticsJobs run like Kubernetes Jobs: completions, parallelism, retries, deadline and cleanup."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What it costs to start a job, and which events never wait for others."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from functools import partial

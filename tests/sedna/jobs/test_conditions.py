@@ -1,7 +1,5 @@
 """How the conditions of a job are set and cleared."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pysedna.sedna.jobs.children.problems import Problem, combine

@@ -3,8 +3,6 @@
 By default the budget is small, and a list of steps gets one sample of faults. `make soak` sets ALL_FAULTS.
 """
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Callable, Sequence
@@ -34,7 +32,7 @@ pytestmark = [
     pytest.mark.filterwarnings("ignore:.*keeps rejecting a write.*containerPort:pysedna.testing.ConvergenceWarning"),
 ]
 
-Step = Callable[[FakeClient], None]
+type Step = Callable[[FakeClient], None]
 ALL_FAULTS = bool(os.environ.get("ALL_FAULTS"))
 KEY = ObjectKey("ns", "a")
 COUNTERS = [f"*.{labels.GENERATION}", f"*.{labels.ROLL}"]  # they depend on how many edits a child has seen

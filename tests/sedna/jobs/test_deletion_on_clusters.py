@@ -1,7 +1,5 @@
 """Jobs are deleted in each way that there is, and written by others, on both clusters, while a manager runs."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any

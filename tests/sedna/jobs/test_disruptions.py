@@ -1,7 +1,5 @@
 """A worker that was stopped has not succeeded, and one that has crashed does not run."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

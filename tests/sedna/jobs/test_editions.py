@@ -1,7 +1,5 @@
 """Each job tells the downloader its own edition, so that it gets no unconfirmed download of another job."""
 
-from __future__ import annotations
-
 from pysedna.sedna.jobs import video_analytics
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world

@@ -1,7 +1,5 @@
 """The worker's environment: the user's variables first, ours after, ours win."""
 
-from __future__ import annotations
-
 from pysedna.sedna.jobs.children.environment import merge_variables, secret_variable, variables
 
 

@@ -1,7 +1,5 @@
 """Which pods a federated learning job names, given those that it sees."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What a federated learning job wants: names, labels, environment, storage, and why it may want nothing."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

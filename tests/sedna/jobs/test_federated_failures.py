@@ -1,7 +1,5 @@
 """A federated learning job that meets bad input, rejections, missing things, and hands on its children."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers.errors import AlreadyExistsError, ForbiddenError, InvalidError, ServiceUnavailableError

@@ -1,7 +1,5 @@
 """What the status of a federated learning job says about the pods it has, as tables."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A federated learning job under the production wiring, step by step, against the API server's own store."""
 
-from __future__ import annotations
-
 import pytest
 
 from pysedna.sedna.edge import Key

@@ -1,7 +1,5 @@
 """A Deployment whose pods are evicted again and again creates no pods for a while, and keeps its healthy pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from informers import InvalidError

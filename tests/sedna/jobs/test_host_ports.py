@@ -1,7 +1,5 @@
 """Workers on one node cannot share a host port."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

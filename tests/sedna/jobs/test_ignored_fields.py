@@ -1,7 +1,5 @@
 """A field that has no effect is named by the job's status and by `pysedna validate`."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A joint inference service: what it wants, what it does, what its status says, as tables."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """A joint inference service under the production wiring, step by step, against the API server's own store."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -5,8 +5,6 @@ No local controller crashes (the simulated ones raise), and only a complete roun
 A long search: JOBS_EXAMPLES=1000 pytest tests/sedna/jobs/test_learning_histories.py --timeout 0
 """
 
-from __future__ import annotations
-
 import os
 from itertools import pairwise
 from typing import Any

@@ -1,7 +1,5 @@
 """Learning jobs from their creation on, with simulated local controllers and workers."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path
@@ -541,7 +539,9 @@ def test_the_samples_of_sedna_have_no_mistake_except_for_a_field_without_effect(
     if not folder:
         pytest.skip(f"{SAMPLES} does not name a folder with Sedna's samples")
     texts = {path.name: path.read_text() for path in Path(folder).rglob("*.yaml")}
-    learning = {name: text for name, text in texts.items() if re.search("^kind: (Incremental|Lifelong)", text, re.M)}
+    learning = {
+        name: text for name, text in texts.items() if re.search("^kind: (Incremental|Lifelong)", text, re.MULTILINE)
+    }
     assert learning
     for name, text in learning.items():
         (tmp_path / name).write_text(re.sub(r"\$\w+", "x", text.replace("$OUTPUT", "/output")))

@@ -1,7 +1,5 @@
 """A learning job repairs the file of its deployed model, which the local controller has not truncated."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Failures and outages cost a learning job no good model, and crash no local controller."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

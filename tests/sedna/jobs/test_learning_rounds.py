@@ -1,7 +1,5 @@
 """The state machine of learning jobs: which step follows from which state, and which reports count."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Recorded rounds of incremental learning with a real local controller: the manager sends the same frames."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Mapping

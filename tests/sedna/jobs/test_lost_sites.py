@@ -1,7 +1,5 @@
 """A pod that cannot finish terminating, because its node is offline, blocks no worker on another node."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Names that are functions of the job, and the hash that says whether a worker is up to date."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

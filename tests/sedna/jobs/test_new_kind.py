@@ -1,7 +1,5 @@
 """A kind of job that only lists its workers gets everything else from the shared code."""
 
-from __future__ import annotations
-
 import importlib
 import tomllib
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Two managers without any election, both acting at once, over real HTTP, real threads and real caches."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager

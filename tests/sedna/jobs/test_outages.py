@@ -1,7 +1,5 @@
 """Sites lose their link, reboot and reject pods, beside Kubernetes' own node controllers and Deployment controller."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

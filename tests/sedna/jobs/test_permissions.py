@@ -1,7 +1,5 @@
 """What deploy/rbac.yaml allows is what the manager does: every request is allowed, and nothing is that none needs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -28,7 +26,7 @@ POD, SERVICE, DEPLOYMENT = ("v1", "Pod"), ("v1", "Service"), ("apps/v1", "Deploy
 AUTOSCALER = ("autoscaling/v2", "HorizontalPodAutoscaler")
 LEASE = ObjectKey("default", "pysedna-manager")
 
-Use = tuple[str, str, str]
+type Use = tuple[str, str, str]
 """Verb, API group, resource (with its subresource)."""
 
 # The admission plugin OwnerReferencesPermissionEnforcement asks it of whoever sets blockOwnerDeletion.

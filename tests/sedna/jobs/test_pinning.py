@@ -1,7 +1,5 @@
 """A worker that can run on only one node stays there during an outage. Other workers fail over."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What the status of a pod says about its worker."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

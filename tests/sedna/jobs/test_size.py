@@ -1,7 +1,5 @@
 """A job whose pods would take too much of the manager's memory is rejected before the pods are built."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -5,8 +5,6 @@ for two managers without leader election that act at once, interleaved between s
 different ages. The rules are what users, kubelets, networks and operators do.
 """
 
-from __future__ import annotations
-
 import copy
 import os
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Storage of workers: host paths, downloads, credentials, and what upstream got wrong with them."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

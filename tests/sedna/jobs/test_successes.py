@@ -1,7 +1,5 @@
 """A worker that has succeeded does not run again because its pod was deleted."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -3,8 +3,6 @@
 The children and conditions here have the shape that sedna-gm 0.6.0 and 0.7.0 give them on a real API server.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from typing import Any

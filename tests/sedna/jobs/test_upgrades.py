@@ -4,8 +4,6 @@ A worker is replaced when its spec hash changes. If this test fails, a release w
 Do not update the hashes in `HASHES`, unless you have edited the example itself.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Every kind has the conditions Ready and Stalled, which Helm, Flux, Argo CD and `kubectl wait` read."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Video analytics, tracking and search: names, ports and environments, as Sedna's worker library expects."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 
@@ -20,7 +18,7 @@ TRACKING = {**SERVICE, "EDGEMESH_URL": "a-reidworker.ns:9378"}
 JOB = {**COMMON, "JOB_NAME": "a", "LC_SERVER": "http://localhost:9100"}
 MODEL = {"MODEL_URL": "/home/data/models/m.pb", "DATA_PATH_PREFIX": "/home/data"}
 
-Children = dict[str, dict[str, str]]
+type Children = dict[str, dict[str, str]]
 CASES: list[tuple[JobKind[Any], dict[str, int], Children]] = [
     (
         feature_extraction.FEATURE_EXTRACTION,

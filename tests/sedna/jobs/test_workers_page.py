@@ -1,7 +1,5 @@
 """The pages on jobs list the variables that workers get, and show a report and manifests that the manager accepts."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The hazards that `world` promises to other tests do occur: offline nodes, stale caches and lost watches."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import Event, Reason

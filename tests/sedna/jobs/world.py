@@ -7,8 +7,6 @@ cluster, each of which runs when the test says so. As in the embedded cluster, a
 watches can be lost, and managers take turns between any two API calls.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import threading
@@ -69,7 +67,7 @@ def accept_any_spec(definition: dict[str, Any]) -> dict[str, Any]:
 
 DEFINITIONS = [accept_any_spec(definition) for definition in crds()]  # once, because it takes long
 
-Kind = tuple[str, str]
+type Kind = tuple[str, str]
 
 
 def rolled_out(generation: int = 1) -> dict[str, Any]:

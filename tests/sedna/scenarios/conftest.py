@@ -1,7 +1,5 @@
 """`site` runs a scenario twice: on simulated local controllers, and on the program that SEDNA_LC names."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Learning jobs keep their good models, and local controllers stay alive, when workers fail and nodes are cut off."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

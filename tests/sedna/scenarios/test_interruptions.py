@@ -1,7 +1,5 @@
 """No sample is lost or used twice when a node is interrupted. Only Sedna's local controller writes them to files."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.sedna.scenarios.edge_site import LearningJob, Site

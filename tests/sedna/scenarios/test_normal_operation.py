@@ -1,7 +1,5 @@
 """What each kind does together with local controllers when its workers behave."""
 
-from __future__ import annotations
-
 import pytest
 
 from pysedna.sedna.edge.stages import newest

@@ -1,7 +1,5 @@
 """What workers report through a local controller: metrics and locations."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -3,8 +3,6 @@
 tests/sedna/jobs/test_takeover.py has the details.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

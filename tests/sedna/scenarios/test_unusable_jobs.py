@@ -1,7 +1,5 @@
 """Jobs that the API server accepts, but that a local controller could not decode or set up."""
 
-from __future__ import annotations
-
 import pytest
 
 from pysedna.sedna.edge import Key

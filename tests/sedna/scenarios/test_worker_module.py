@@ -1,7 +1,5 @@
 """The reports of `pysedna.sedna.worker` reach the status through Sedna's local controller, which SEDNA_LC names."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

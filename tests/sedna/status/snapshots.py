@@ -3,8 +3,6 @@
 Run it to get a page to look at: python tests/sedna/status/snapshots.py [10|300|outage|hostile|calm]
 """
 
-from __future__ import annotations
-
 import random
 import sys
 import time

@@ -1,7 +1,5 @@
 """Jobs, pods and nodes as an API server returns them, made with few words."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

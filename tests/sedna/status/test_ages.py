@@ -1,7 +1,5 @@
 """Since when a worker or a rollout has been in its state."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """`pysedna status` for users who may not read everything."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """The state, the reason and the age of a job come from the conditions that its controller has written."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What `diagnose` finds in jobs, pods and nodes as an API server returns them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

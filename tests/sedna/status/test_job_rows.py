@@ -1,7 +1,5 @@
 """Which jobs are described again when a page asks for them."""
 
-from __future__ import annotations
-
 from informers import Object
 from pysedna.sedna.status.observe import JobRows
 from tests.sedna.status.status_scenes import NOW, condition, job, pod, running

@@ -1,7 +1,5 @@
 """How API objects become the rows of the status page."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

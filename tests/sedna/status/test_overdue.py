@@ -1,7 +1,5 @@
 """What is reported because it takes too long, and what may take any time."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

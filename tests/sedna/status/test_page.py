@@ -1,7 +1,5 @@
 """The status page in headless Chromium, over made-up clusters."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """What the status page knows from before it was opened."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Findings as `pysedna status` prints them."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

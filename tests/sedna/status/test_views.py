@@ -1,7 +1,5 @@
 """What a manager's page and `pysedna status` know of a cluster."""
 
-from __future__ import annotations
-
 import json
 import time
 import urllib.request

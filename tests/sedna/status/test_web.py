@@ -1,7 +1,5 @@
 """How the status page and its state are served."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """Fixtures: the API server on a free loopback port, and a plain HTTP client that shows status codes and bytes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing

@@ -1,7 +1,5 @@
 """Starting, stopping and using a `LocalCluster`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The state file: it keeps all acknowledged writes, and an invalid file is refused and not changed."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import random

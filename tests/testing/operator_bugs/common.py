@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Annotated, Any, Generic, TypeVar
+from typing import Annotated, Any
 
 import msgspec
 
@@ -17,11 +17,9 @@ POD, CLAIM = ("v1", "Pod"), ("v1", "PersistentVolumeClaim")
 SERVICE, CONFIG_MAP, INGRESS = ("v1", "Service"), ("v1", "ConfigMap"), ("networking.k8s.io/v1", "Ingress")
 OWNER = "example.com/owner"  # an annotation of pods, with the name of the custom object
 
-T = TypeVar("T")
-R = TypeVar("R", bound=CustomResource)
-Json = dict[str, Any]
-Kind = tuple[str, str]
-Setup = Callable[[Manager], None]
+type Json = dict[str, Any]
+type Kind = tuple[str, str]
+type Setup = Callable[[Manager], None]
 Size = Annotated[int, msgspec.Meta(ge=1)]
 Text = Annotated[str, msgspec.Meta(min_length=1)]
 
@@ -43,7 +41,7 @@ def bug(setup: Callable[[bool], Setup], source: str, kind: type[CustomResource],
     return Bug(setup.__name__, source, example, setup)
 
 
-def dereference(value: T | None) -> T:
+def dereference[T](value: T | None) -> T:
     """Return an optional value without handling its absence, like the operator * of Go."""
     if value is None:
         raise TypeError("expected a value, got None")
@@ -98,7 +96,7 @@ def ordinal(obj: Object) -> int:
     return int(obj.name.rpartition("-")[2])
 
 
-class Operation(Generic[R]):
+class Operation[R: CustomResource]:
     """One reconcile of an imperative operator. Reads go to the server unless they say otherwise."""
 
     def __init__(self, kind: type[R], stored: Object, context: Context) -> None:
@@ -141,7 +139,9 @@ class Operation(Generic[R]):
             self.resource(kind).delete(self.key(name), uid=uid)
 
 
-def imperative(kind: type[R], sync: Callable[[Operation[R]], Result | None], *, owns: Sequence[Kind]) -> Setup:
+def imperative[R: CustomResource](
+    kind: type[R], sync: Callable[[Operation[R]], Result | None], *, owns: Sequence[Kind]
+) -> Setup:
     """Return the setup of a controller that calls `sync` when an object, one of its children or its pods changes."""
 
     def reconcile(key: ObjectKey, context: Context) -> Result | None:

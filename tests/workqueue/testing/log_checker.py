@@ -4,8 +4,6 @@ A call takes effect once, at some time between its start and its end. So the ord
 ended before the other started, and calls that overlap are accepted in either order.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable

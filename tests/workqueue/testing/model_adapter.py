@@ -3,18 +3,13 @@
 It is also an example of an adapter without threads: waiting calls are polled.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
-from typing import Generic, TypeVar
 
 from workqueue.testing import QueueAdapter
 from workqueue.testing.model import QueueModel
 
-R = TypeVar("R")
 
-
-class Polled(Generic[R]):
+class Polled[R]:
     """A `Call` that is polled: `answer` returns [] while the call waits, then its result in a list."""
 
     def __init__(self, answer: Callable[[], list[R]]) -> None:

@@ -3,8 +3,6 @@
 The model itself, made a queue, is the one that is right; each fault is a subclass of it that breaks one rule.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """What a failure of `queue_machine` shows, and queues with fewer capabilities."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The checker of logs accepts what can have happened, and refuses a log that was doctored in any of its rules."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

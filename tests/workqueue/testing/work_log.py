@@ -5,13 +5,11 @@ The exact time at which a call took effect is unknown, so `check_log` rejects on
 correct queue always passes, and with many calls an incorrect one hardly ever does.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Hashable
 from enum import Enum
-from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from workqueue.rate_limiters import RateLimiter, UsageAware
 from workqueue.shell import QueueShell
@@ -19,8 +17,6 @@ from workqueue.shell import QueueShell
 if TYPE_CHECKING:
     from workqueue.aio import AsyncWorkQueue
     from workqueue.queue import WorkQueue
-
-T = TypeVar("T", bound=Hashable)
 
 
 class Kind(Enum):
@@ -92,7 +88,7 @@ class WorkLog:
         return AsyncWriter(self, queue)
 
 
-class _RecordingRateLimiter(Generic[T]):
+class _RecordingRateLimiter[T: Hashable]:
     def __init__(self, limiter: RateLimiter[T], delays: threading.local) -> None:
         self._limiter = limiter
         self._delays = delays

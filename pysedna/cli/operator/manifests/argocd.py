@@ -1,7 +1,5 @@
 """What Argo CD needs to know about an operator: the health of its objects, and the order of deletion. Does no I/O."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Sequence
 

@@ -12,7 +12,7 @@ from typing import Literal
 from pysedna.cli.common import Failure
 from pysedna.cli.manifest_files import read_text
 
-Difference = Literal["missing", "outdated", "obsolete"]
+type Difference = Literal["missing", "outdated", "obsolete"]
 
 _PATTERNS = ("*.yaml", "*.json", "templates/*.yaml")
 

@@ -4,8 +4,6 @@ All operators built on pysedna or controller-runtime export the same metrics. So
 which the Prometheus Operator sets to the namespace and name of the PodMonitor.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

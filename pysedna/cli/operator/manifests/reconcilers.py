@@ -13,7 +13,7 @@ from informers import YAMLError, yaml
 
 RECONCILERS_FILE = "reconcilers.yaml"
 
-Owned = Mapping[str, Sequence[str]]
+type Owned = Mapping[str, Sequence[str]]
 """Maps the name of each reconciler to the kinds that it owns. Kinds have no version, as in "Deployment.apps"."""
 
 
@@ -52,7 +52,7 @@ def _list_command_hint(name: str, kinds: Sequence[str]) -> str:
 def _read(texts: Mapping[str, str]) -> Owned:
     try:
         return msgspec.convert(yaml.load(texts.get(RECONCILERS_FILE, "{}")), dict[str, list[str]])
-    except (YAMLError, msgspec.ValidationError):
+    except YAMLError, msgspec.ValidationError:
         # The file is damaged, for example by merge conflict markers. Treat it as empty, because `pysedna manifests`
         # overwrites it anyway.
         return {}

@@ -1,7 +1,5 @@
 """`KindRules`: hooks that customize how the children of one kind are handled."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from typing import ClassVar, NamedTuple
 

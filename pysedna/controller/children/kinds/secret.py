@@ -14,8 +14,6 @@ Secrets differ from other kinds in three ways:
    manifest.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Collection
 from dataclasses import replace

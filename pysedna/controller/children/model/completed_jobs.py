@@ -4,8 +4,6 @@ The annotation is a JSON object. Its names are the keys of the Jobs, and each va
 `CompletedJob`. The module `job` says how the record is used.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Mapping
@@ -36,7 +34,7 @@ class _FirstVersion(NamedTuple):
     uid: str
 
 
-Record = Mapping[str, CompletedJob | _FirstVersion]
+type Record = Mapping[str, CompletedJob | _FirstVersion]
 
 
 @lru_cache(maxsize=16)  # a reconcile decodes the same annotation once for each of its Jobs
@@ -45,7 +43,7 @@ def decode(text: str) -> Record | None:
     try:
         entries = msgspec.json.decode(text or "{}", type=dict[str, list[str]])
         record = {key: CompletedJob(*each) if len(each) == 3 else _FirstVersion(*each) for key, each in entries.items()}
-    except (msgspec.DecodeError, TypeError):
+    except msgspec.DecodeError, TypeError:
         return None
     return record if all(_DIGEST.fullmatch(entry.digest) for entry in record.values()) else None
 

@@ -1,7 +1,5 @@
 """`Desired`: the validated and normalized manifest of a desired child. This module does no I/O."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -16,7 +14,7 @@ from pysedna.controller.children.model.stateful_sets import STATEFUL_SET, templa
 from pysedna.controller.children.model.tracking import ChildId, Owner, without_tracking
 from pysedna.controller.loop.watches import Owns
 
-Address = tuple[str, str]  # a scope (usually a namespace) and a name, by which one object can refer to another
+type Address = tuple[str, str]  # a scope (usually a namespace) and a name, by which one object can refer to another
 _ANYWHERE, _NAMESPACES = "*", "/"
 
 _COPIED = ("labels", "annotations", "finalizers", "ownerReferences")

@@ -1,15 +1,13 @@
 """`FailedWrite`: what the reconcile function learns about a write that has failed. `state.retries` has the backoff."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal
 
 from informers import ObjectKey
 from pysedna.controller.children.model.tracking import ChildId
 
-Verb = Literal["create", "update", "delete"]
-Request = tuple[Verb, ChildId]
+type Verb = Literal["create", "update", "delete"]
+type Request = tuple[Verb, ChildId]
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,8 +9,6 @@ Only an owner reference protects such a child. Any child can lose its reference,
 `INSTANCE` also has other uses, such as in selectors, so we drop that label only from a child without a reference.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

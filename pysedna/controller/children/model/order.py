@@ -4,16 +4,12 @@ Children are grouped into waves by their kind, much as Helm and Flux sort object
 not depend on each other, so they are written concurrently.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from informers.objects import TRAITS
 from pysedna.controller.children.model.tracking import ChildId
-
-T = TypeVar("T")
 
 CRD = ("apiextensions.k8s.io", "CustomResourceDefinition")
 
@@ -59,7 +55,7 @@ def wave_of(child: ChildId) -> Wave:
     return Wave.WORKLOADS if is_custom_group(child.group) else _WAVES.get(child.kind, Wave.NEEDS)
 
 
-def waves(items: Iterable[T], id_of: Callable[[T], ChildId], *, deleting: bool = False) -> list[list[T]]:
+def waves[T](items: Iterable[T], id_of: Callable[[T], ChildId], *, deleting: bool = False) -> list[list[T]]:
     """Split `items` into lists whose items can be handled concurrently, in the order for writing or for `deleting`.
 
     Each list is called a wave. Within a wave, the items keep their order.

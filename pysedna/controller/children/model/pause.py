@@ -1,7 +1,5 @@
 """The pause annotation, which stops a reconciler from changing an object or one of its children."""
 
-from __future__ import annotations
-
 from informers import Event, Object, ObjectLike
 from informers.objects import as_object, expect_field
 from pysedna.controller.children.model.tracking import PAUSED

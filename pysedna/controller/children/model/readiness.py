@@ -6,8 +6,6 @@ The messages end up in the status of the owner. They leave out times, restart co
 trigger status writes although the object has made no progress.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
@@ -16,7 +14,7 @@ from informers import ObjectLike
 from informers.objects import as_mapping, expect_field
 from informers.support import checked
 
-Fields = Mapping[str, Any]
+type Fields = Mapping[str, Any]
 
 _NO_DEADLINE = 2**31 - 1  # with this progressDeadlineSeconds, a Deployment gets no Progressing condition
 _MAX_QUOTE = 1024  # we quote at most this many characters of another controller's message, so it fits into a condition

@@ -4,8 +4,6 @@ The rules follow the StatefulSet controller of kube-controller-manager. This mod
 StatefulSet is in the package `kinds.stateful_set`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Literal
 

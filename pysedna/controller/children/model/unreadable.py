@@ -4,8 +4,6 @@ Such a record does not count as empty, and is not overwritten. The steps that de
 has discarded it, or has deployed the later release again. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from informers import Object
 from pysedna.controller.errors import TemporaryError
 

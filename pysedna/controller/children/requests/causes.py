@@ -8,8 +8,6 @@ The reasons that we find (the *causes*) end up in the owner's status. As in `rea
 such as times and restart counts. Such values would trigger status writes although the workload has made no progress.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import time

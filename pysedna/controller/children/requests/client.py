@@ -1,7 +1,5 @@
 """`ChildClient`: sends and logs the individual writes that the module `plan` has chosen."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from functools import partial

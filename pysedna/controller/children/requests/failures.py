@@ -12,8 +12,6 @@ on how the reconcile ends:
   made `escalate` raise should be sent in that retry, so we cancel their own backoffs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 

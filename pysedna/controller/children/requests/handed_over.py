@@ -6,8 +6,6 @@ create a duplicate. So we send list requests for these children. We stop doing s
 desired children of the owner. An add-on does not search at all, because it would find the main controller's children.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from informers import Object

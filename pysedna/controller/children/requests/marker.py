@@ -13,8 +13,6 @@ A StatefulSet or DaemonSet adopts each ControllerRevision that has no controller
 only NotIn does. The StatefulSet then deletes the revision, and the DaemonSet's controller crashes if it has no labels.
 """
 
-from __future__ import annotations
-
 import hashlib
 import logging
 from collections.abc import Iterator

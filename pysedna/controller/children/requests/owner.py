@@ -5,8 +5,6 @@ the status. All these writes go through one `OwnerHandle`, which keeps the objec
 the reconcile sees the latest known version, and no write conflicts with an earlier write of the same reconcile.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable, Collection
@@ -129,7 +127,7 @@ class OwnerHandle:
                 try:
                     self.patch(body | {"metadata": body.get("metadata", {}) | version}, **options)
                     break
-                except (ConflictError, NotFoundError):
+                except ConflictError, NotFoundError:
                     if not conflicts_left:
                         raise
                 if not self.refresh():

@@ -6,8 +6,6 @@ sent, so they cannot tell us whether the manifest has changed. We therefore stor
 manifest in an annotation of the child. A part is a field or a list item at any depth, outside the metadata.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import deque
 from collections.abc import Iterator
@@ -21,7 +19,7 @@ from pysedna.controller.children.model import tracking
 from pysedna.controller.children.model.desired import Desired
 from pysedna.controller.children.rules import fields
 
-Path = tuple[str | int, ...]  # such as ("spec", "containers", 0)
+type Path = tuple[str | int, ...]  # such as ("spec", "containers", 0)
 
 # The maximum number of a manifest's fields and list items for which we store a digest, starting from the top level. The
 # digests are needed to tell whether an immutable field has changed. In most kinds, the immutable fields are directly

@@ -39,8 +39,6 @@ such pods outside its namespace only with Cascade. Otherwise we keep the pods, a
 function can also have all children pruned, and the module `pruning` then spares the same orphans.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

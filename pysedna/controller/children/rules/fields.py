@@ -8,8 +8,6 @@ client-side apply.
 A *member* is a key in the FieldsV1 format, such as "f:spec" for a field or 'k:{"name":"web"}' for a list item.
 """
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -20,7 +18,7 @@ import msgspec
 from informers import Json
 from informers.objects import unix_time
 
-Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
+type Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
 
 _BEFORE_FIRST_APPLY = "before-first-apply"  # the manager that the server assigns if an object had no managedFields
 HEAD = ("apiVersion", "kind", "metadata")
@@ -41,7 +39,8 @@ def applied(stored: Json, manager: str) -> Json | None:
 
 def of_others(stored: Json, manager: str) -> Json:
     """Return the fields of all managedFields entries except the Apply entry of `manager`, as FieldsV1."""
-    ours, fields = _apply_entry(_entries(stored), manager), Json()
+    ours = _apply_entry(_entries(stored), manager)
+    fields: Json = {}
     for entry in _entries(stored):
         if entry is not ours:
             _add(fields, entry.get("fieldsV1", {}))

@@ -4,8 +4,6 @@ The API server has no error codes for an occupied node port or a full quota, and
 wording. So this module has to read the error's message.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

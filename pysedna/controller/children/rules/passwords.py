@@ -9,8 +9,6 @@ StatefulSet stay even after that child is pruned, so the annotation `KEPT_FOR` l
 the list only if we see that the claims now go with their StatefulSet.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace

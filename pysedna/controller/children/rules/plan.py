@@ -7,8 +7,6 @@ of a change to another owner's object. All the state that planning needs is stor
 restart.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace

@@ -16,8 +16,6 @@ may have followed. It does not outweigh both together. A child that still has it
 because the child may have been created while the other children were being orphaned.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable, Iterable
 from typing import Literal, get_args
@@ -25,7 +23,7 @@ from typing import Literal, get_args
 from informers import Event, Object, Reason
 from pysedna.controller.children.model.tracking import PROPAGATION, Owner
 
-Policy = Literal["Cascade", "Orphan"]
+type Policy = Literal["Cascade", "Orphan"]
 ORPHAN, FOREGROUND = "orphan", "foregroundDeletion"
 
 
@@ -92,7 +90,7 @@ def _raise_doubt(children: Iterable[Object]) -> bool:
 def recorded(owner: Object) -> Policy | None:
     """Return the policy in the owner's annotation, or None."""
     value = owner.annotations.get(PROPAGATION)
-    return next((policy for policy in get_args(Policy) if value == annotation(owner, policy)), None)
+    return next((policy for policy in get_args(Policy.__value__) if value == annotation(owner, policy)), None)
 
 
 def annotation(owner: Object, policy: Policy | None) -> str:

@@ -1,7 +1,5 @@
 """A pure function that decides which children are deleted because they are no longer desired."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Tells whether a child was rejected for a reason that no retry will repair. This module does no I/O."""
 
-from __future__ import annotations
-
 from informers import ApiError, InvalidError
 from pysedna.controller.children.model.desired import Desired
 from pysedna.controller.children.rules.obstacles import is_occupied

@@ -4,8 +4,6 @@ To replace a child means to delete it and create it again. That must never delet
 PersistentVolumeClaims, are not replaced.
 """
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple
 
 from informers import Object

@@ -1,7 +1,5 @@
 """Pure functions that decide which children may be deleted, and in which order."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace

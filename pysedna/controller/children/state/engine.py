@@ -1,7 +1,5 @@
 """`Engine`: the reconciler's state that the package `children` needs. An engine lives as long as its reconciler."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -10,8 +10,6 @@ Only the findings that a reconcile has used are passed on to the next reconcile.
 than children, and the objects that the findings refer to are normally shared with the cache.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ the object is gone. A restart of the operator loses every `Memory`. The backoffs
 we no longer know which timed-out writes may still succeed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container
 from typing import TYPE_CHECKING
 

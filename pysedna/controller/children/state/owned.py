@@ -9,8 +9,6 @@ nothing unless the owner trusts the object's namespace. `OwnedKind.trusts` has t
 object that fails it, except to keep a Namespace from being deleted (see `OwnedKinds.stored`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
 from functools import partial

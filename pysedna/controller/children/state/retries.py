@@ -6,8 +6,6 @@ the next reconcile, and so the retry, at once. This module therefore gives each 
 reconciles skip the write until that backoff has passed. Watch events do not shorten it.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Container, Mapping

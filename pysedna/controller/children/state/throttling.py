@@ -17,8 +17,6 @@ An owner rests only from the end of a reconcile until its next reconcile is due.
 reconcile itself counted as a rest, a loop would go unnoticed in a busy operator, and in a slow reconcile function.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Container
 from typing import NamedTuple

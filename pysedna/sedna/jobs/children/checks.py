@@ -10,8 +10,6 @@ on the host network occupies only its `hostPort`s. Two pods that are pinned to o
 at the same time, because the kubelet rejects the second pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any

@@ -4,8 +4,6 @@ The number of replicas is written only if the spec of the service sets it. Other
 the number of replicas.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any

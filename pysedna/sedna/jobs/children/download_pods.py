@@ -5,8 +5,6 @@ way as the worker: with the worker's network, service account, labels and annota
 worker's ports, devices or disks, so it can run while the old worker is still using them. The functions here do no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

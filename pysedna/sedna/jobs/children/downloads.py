@@ -7,8 +7,6 @@ container and of the regular containers. So the download reserves nothing extra 
 class, and fits the same quotas and LimitRanges.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping
@@ -28,7 +26,7 @@ _NOBODY = 65532  # the user ID that our other images run as
 _INHERITED = ("runAsUser", "runAsGroup", "runAsNonRoot", "seccompProfile", "appArmorProfile", "seLinuxOptions")
 _SMALL = {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
 
-Requests = Mapping[str, str] | None
+type Requests = Mapping[str, str] | None
 """The most that a container of a download pod requests of CPU and memory. None stands for what the worker requests."""
 NO_REQUESTS, SMALL_REQUESTS = {"cpu": "0", "memory": "0"}, _SMALL["requests"]
 
@@ -112,5 +110,5 @@ def _amount(amounts: Mapping[str, Any], name: str) -> float:
     """Return a quantity as a number, or infinity if it is missing or malformed."""
     try:
         return float(exact_quantity(str(amounts[name])))
-    except (KeyError, ValueError, ArithmeticError):
+    except KeyError, ValueError, ArithmeticError:
         return math.inf

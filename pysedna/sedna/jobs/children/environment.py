@@ -6,16 +6,14 @@ could send its reports under a wrong name. Dropping the user's value also keeps 
 strategic merge patch requires.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
 from pysedna.sedna.api.common import HardExampleMining
 
-Variable: TypeAlias = dict[str, Any]
+type Variable = dict[str, Any]
 
 
 POD_IP: Mapping[str, Any] = {"fieldRef": {"fieldPath": "status.podIP"}}

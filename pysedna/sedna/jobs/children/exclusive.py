@@ -5,8 +5,6 @@ such as a host port, the new pod never becomes available and the update is stuck
 strategy Recreate instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 
@@ -65,5 +63,5 @@ def _has_device(container: Mapping[str, Any]) -> bool:
 def _selects(term: Any, labels: Mapping[str, str]) -> bool:
     try:
         return LabelSelector.from_dict(term["labelSelector"]).matches(labels)
-    except (AttributeError, KeyError, TypeError, ValueError):  # the selector is missing or malformed
+    except AttributeError, KeyError, TypeError, ValueError:  # the selector is missing or malformed
         return False

@@ -1,7 +1,5 @@
 """Reads the fields of a pod template that the API server has not validated yet."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

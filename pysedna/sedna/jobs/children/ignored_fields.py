@@ -4,8 +4,6 @@ A job with such a field still runs, as it does under Sedna's own manager. Its st
 field.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from pysedna.sedna.api.common import Base

@@ -5,8 +5,6 @@ spec is the only record of the URL at that time. A variable such as MODEL_URL ha
 the model was downloaded, the arguments of an init container have the complete URL.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping
 from typing import Any

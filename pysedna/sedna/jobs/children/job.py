@@ -3,11 +3,9 @@
 The status is not decoded, because other writers (local controllers, Sedna's manager) might put anything there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -16,12 +14,11 @@ from pysedna.sedna.api import JobWorker
 from pysedna.sedna.api.common import Base, without_summary
 from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
 
-S = TypeVar("S", bound=Base)
 RETRIES = 6  # the default backoffLimit of a Kubernetes Job
 
 
 @dataclass(frozen=True, slots=True)
-class Job(Generic[S]):
+class Job[S: Base]:
     """One stored Sedna job or service, with its decoded spec.
 
     A restored job has a new UID, but the labels of its children keep the earlier UID, because the selector of a
@@ -55,7 +52,7 @@ class Job(Generic[S]):
         return without_summary(found) if isinstance(found, Sequence) else ()
 
 
-def read_job(obj: Object, spec: type[S]) -> Job[S] | Problem:
+def read_job[S: Base](obj: Object, spec: type[S]) -> Job[S] | Problem:
     """Decode a stored job. If the spec is invalid, return a Problem that names the invalid field."""
     body = obj.to_dict()
     try:

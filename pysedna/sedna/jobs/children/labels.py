@@ -13,12 +13,10 @@ to null, or explicitly set to their defaults. The labels and the status of the j
 not replace any worker. For the effect of Models on the hash, see `pysedna.sedna.jobs.reconcile.inputs`.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from informers import Object
 from pysedna.sedna.api.common import GROUP
@@ -37,7 +35,7 @@ HASH_LENGTH = 16  # hex digits, few enough to fit in a label value
 # Up to version 0.6, Sedna's Global Manager used other names for two kinds, both in labels and in owner references.
 _OLD_KINDS = {"JointInferenceService": "JointInference", "ObjectSearchService": "ObjectSearch"}
 
-Slot: TypeAlias = tuple[str, str]
+type Slot = tuple[str, str]
 """The type and the index of a worker, which identify the worker within its job. A sole worker has the index "0"."""
 
 

@@ -5,8 +5,6 @@ answers the second request with AlreadyExists. The prefixes are the same as in u
 `<service>-deployment-<worker type>`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -3,8 +3,6 @@
 A problem is returned, not raised. It is reported as a condition and an event of the job.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 

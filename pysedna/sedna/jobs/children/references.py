@@ -4,8 +4,6 @@ Looking up a reference returns either the object or a Problem. If an object is m
 is created.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
@@ -32,7 +30,7 @@ from pysedna.sedna.jobs.children.storage import (
 )
 from pysedna.sedna.jobs.children.worker import Input
 
-Annotations = Mapping[str, str]
+type Annotations = Mapping[str, str]
 _hash_of = lru_cache(maxsize=256)(spec_hash)  # a rollout compares the ID of its version for each site
 
 

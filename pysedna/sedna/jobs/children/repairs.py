@@ -4,8 +4,6 @@ The module `learning.originals` says why a file needs that. The container is not
 hash, so each new pod gets the repairs of the latest deployment, even if the pod has an earlier template.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The Service in front of a worker."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pysedna.sedna.jobs.children import labels, names

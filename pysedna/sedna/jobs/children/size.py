@@ -5,8 +5,6 @@ container gets the worker's variables and the URLs of its Models and Datasets. O
 job may use up the manager's memory. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -12,8 +12,6 @@ This module is safer than upstream in several ways:
 - S3 access keys stay in their Secret and do not appear in the pod spec.
 """
 
-from __future__ import annotations
-
 import hashlib
 import posixpath
 import re

@@ -4,8 +4,6 @@ Each kind of job has a function that lists the workers of a job. That function i
 else is computed from the list: names, manifests, references to Models and Datasets, checks, and finally the status.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Annotated, Any, Literal
@@ -16,7 +14,7 @@ from pysedna.sedna.jobs.children.labels import spec_hash
 from workqueue.arguments import Rule
 
 # `Worker` checks the values itself, so that its error can name the variable.
-_Environment = Annotated[
+type _Environment = Annotated[
     Mapping[str, str | Mapping[str, Any]], Rule("a dict", lambda value: isinstance(value, Mapping))
 ]
 

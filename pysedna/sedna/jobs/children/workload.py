@@ -4,11 +4,9 @@ A job that runs to completion has one pod per worker. A Sedna service has one De
 Deployment the worker's *workload*.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
@@ -30,7 +28,7 @@ from pysedna.sedna.jobs.children.services import service
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.worker import Worker
 
-Children: TypeAlias = Mapping[GroupVersionKind, Mapping[str, Mapping[str, Any]]]
+type Children = Mapping[GroupVersionKind, Mapping[str, Mapping[str, Any]]]
 """Manifests by kind and name."""
 
 

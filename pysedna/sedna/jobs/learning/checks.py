@@ -1,11 +1,9 @@
 """Finds mistakes in learning jobs that would make a local controller crash or wait forever. Does no I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from pathlib import PurePosixPath
-from typing import Any, TypeAlias
+from typing import Any
 
 from informers.support import redact_url
 from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, LifelongLearningJobSpec, Model
@@ -18,7 +16,7 @@ from pysedna.sedna.jobs.children.problems import DATASET_INVALID, HOST_PATH_FORB
 from pysedna.sedna.jobs.children.references import ResolvedReferences, check_exist, storage_of
 from pysedna.sedna.jobs.children.worker import Input, Worker, inputs_of
 
-LearningSpec: TypeAlias = IncrementalLearningJobSpec | LifelongLearningJobSpec
+type LearningSpec = IncrementalLearningJobSpec | LifelongLearningJobSpec
 KB_SERVER = "KB_SERVER"  # the variable with the address of the knowledge base
 _NO_KNOWLEDGE_BASE = Problem(
     "NoKnowledgeBase",

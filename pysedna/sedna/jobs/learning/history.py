@@ -9,8 +9,6 @@ Sedna's manager stores whatever nodes report in the conditions, without checking
 therefore validated in the same way as a new report from a node. The functions here do no I/O.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import Any

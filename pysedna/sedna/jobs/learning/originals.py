@@ -8,8 +8,6 @@ copy to the size of the original (see `children.repairs`).
 A LifelongLearningJob needs none of this: it deploys a pickle file, and pickle ignores bytes after the end of its data.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from pysedna.sedna.api import IncrementalLearningJobSpec, Model

@@ -31,8 +31,6 @@ rounds, the samples that those rounds used, and, under the key `models`, the mod
 `store`) and the directory with the earlier models (key `modelStore`), because `outputDir` in the spec may change later.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

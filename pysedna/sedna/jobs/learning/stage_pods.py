@@ -6,8 +6,6 @@ once. The only exception is a pod on a lost node (see `lost_pods`). The logs of 
 next training starts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

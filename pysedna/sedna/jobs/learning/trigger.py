@@ -4,8 +4,6 @@ The local controller alone decides when a training starts. The manager evaluates
 only to tell when a training is overdue.
 """
 
-from __future__ import annotations
-
 from pysedna.sedna.api.learning import Timer, TriggerCondition
 
 DAY = 86400

@@ -1,7 +1,5 @@
 """Helpers that build the workers of both incremental and lifelong learning jobs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

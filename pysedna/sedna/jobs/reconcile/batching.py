@@ -7,8 +7,6 @@ progress of starting workers are delayed. An event is handled at once if a child
 status must be written, or if the last worker has started. No event is dropped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from informers import Event, Object

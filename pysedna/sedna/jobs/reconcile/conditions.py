@@ -10,8 +10,6 @@ because Sedna's programs and `kubectl get` read the state of a job from its last
 the lastTransitionTime of Ready says since when the current cause has lasted.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -39,7 +37,7 @@ PAUSED = Verdict("Unknown", PAUSE.reason, PAUSE.message)
 
 MESSAGE_LIMIT = 32768  # as in metav1.Condition
 
-Condition = Mapping[str, Any]
+type Condition = Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +49,7 @@ class StatusEvent:
     message: str
 
 
-ConditionUpdate = tuple[list[Condition], list[StatusEvent]]
+type ConditionUpdate = tuple[list[Condition], list[StatusEvent]]
 """Conditions, and the events to record with them."""
 
 

@@ -4,8 +4,6 @@ A worker runs for a moment between two crashes, and the condition Ready follows 
 has run for `STABLE_SECONDS`, so its lastTransitionTime is the start of the crashes.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple

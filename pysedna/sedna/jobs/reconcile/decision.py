@@ -1,7 +1,5 @@
 """The step of a job's reconcile that decides what happens to the job's children. Does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple

@@ -8,10 +8,8 @@ that determine the worker). We never compare the worker with its manifest, becau
 release of the manager.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from informers import GroupVersionKind, Object
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
@@ -26,7 +24,7 @@ from pysedna.sedna.jobs.reconcile import holds
 from pysedna.sedna.jobs.reconcile.observed import Observed, name_taken
 from pysedna.sedna.jobs.reconcile.renumbering import running_at_other_positions
 
-ByName: TypeAlias = Mapping[str, Mapping[str, Any]]
+type ByName = Mapping[str, Mapping[str, Any]]
 """Manifests and stored children of one kind, by name."""
 
 

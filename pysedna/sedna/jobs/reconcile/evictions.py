@@ -8,8 +8,6 @@ per second. So only the first replacement is immediate. The delay before each fu
 The counts are kept in the manager's memory. After a restart of the manager, the delays start again from zero.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field
 

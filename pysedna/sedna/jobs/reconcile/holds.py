@@ -9,8 +9,6 @@ To make a Deployment ignore a lost pod on another node, we remove the label `app
 pod in the Deployment's annotation `sedna.io/lost-pods`. Neither measure changes the Deployment's template.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

@@ -9,8 +9,6 @@
 - A worker that reads a Dataset from the disk of a node is pinned to that node, unless its template says where it runs.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from contextlib import suppress
@@ -42,8 +40,8 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 
 _FIELDS = {"Model": ("url", "format", "credential_name"), "Dataset": ("url", "format", "credential_name", "node_name")}
 _JSON_NAMES = {"url": "url", "format": "format", "credential_name": "credentialName", "node_name": "nodeName"}
-_Location = dict[str, str | None]  # the values of the `_FIELDS` in the spec of a Model or Dataset
-_Locations = dict[str, _Location]  # keyed by kind and name, such as "Model small"
+type _Location = dict[str, str | None]  # the values of the `_FIELDS` in the spec of a Model or Dataset
+type _Locations = dict[str, _Location]  # keyed by kind and name, such as "Model small"
 
 
 def with_inputs(snapshot: JobSnapshot) -> JobSnapshot | Problem:
@@ -165,7 +163,7 @@ def _with_object(
 
 
 def _recorded_in_pods(pods: Iterable[Object]) -> _Locations:
-    recorded = _Locations()
+    recorded: _Locations = {}
     for pod in pods:
         with suppress(msgspec.DecodeError):  # a pod that was adopted from Sedna's Global Manager lacks the annotation
             recorded |= msgspec.json.decode(pod.annotations.get(labels.INPUTS, ""), type=_Locations)
@@ -175,7 +173,8 @@ def _recorded_in_pods(pods: Iterable[Object]) -> _Locations:
 
 def _inherited_locations(snapshot: JobSnapshot, spec_hash: str, current: _Locations) -> _Locations:
     """Return the locations of the Models that were edited after Sedna's Global Manager had started the job's pods."""
-    job, result = snapshot.job, _Locations()
+    job = snapshot.job
+    result: _Locations = {}
     # The pods of a job that was never edited are always adopted, so they count before they have a spec hash.
     hashes = (spec_hash, "") if job.generation == 1 else (spec_hash,)
     workers = {workload.worker.type: workload.worker for workload in snapshot.workloads}

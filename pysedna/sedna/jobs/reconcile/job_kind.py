@@ -1,11 +1,8 @@
 """`JobKind` describes one kind of job to the shared reconciler. `JobOptions` holds the settings for all kinds."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from informers import GroupVersionKind
 from informers.redaction import redact
@@ -18,7 +15,6 @@ from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
 from pysedna.sedna.jobs.children.worker import Worker, check_workers
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle
 
-S = TypeVar("S", bound=Base)
 _log = logging.getLogger(__name__)
 
 
@@ -50,7 +46,7 @@ class JobOptions:
 
 @checked
 @dataclass(frozen=True, slots=True, kw_only=True)
-class JobKind(Generic[S]):
+class JobKind[S: Base]:
     """One kind of job.
 
     :param name: the kind in the API, such as "ReidJob".

@@ -9,8 +9,6 @@ A lost pod may still be running. It therefore blocks the new workers of its type
 The pod is never deleted by force, because the pod object is the only record that the old worker may still be running.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence, Set
 from dataclasses import replace
 from typing import Any

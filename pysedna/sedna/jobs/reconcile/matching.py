@@ -4,8 +4,6 @@ A pod of Sedna's Global Manager does not name the index of its worker, so `takeo
 that they resemble most.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping, Sequence
 

@@ -4,8 +4,6 @@ The memory serves only to measure delays and to keep messages steady. A new mana
 longer or retries sooner.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -1,11 +1,8 @@
 """The first step of a job's reconcile: reads the job, its inputs and its children from the caches."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain
-from typing import Generic, TypeVar
 
 from informers import Object, ObjectKey
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
@@ -32,10 +29,8 @@ from pysedna.sedna.jobs.reconcile.sites import Sites, earlier_secrets
 from pysedna.sedna.jobs.reconcile.watches import ByJob
 from workqueue import Clock
 
-S = TypeVar("S", bound=Base)
 
-
-class Observer(Generic[S]):
+class Observer[S: Base]:
     """Collects what a reconcile needs to know about a job in a `JobSnapshot`. Each kind of job has one observer.
 
     :param sites: None if jobs of this kind have no serving workers, and therefore no rollouts.

@@ -4,8 +4,6 @@ If a host path, a ConfigMap or a Secret is missing, a kubelet reports that only 
 same as while an image is being pulled. The API server has no index for Events, so the requests become ever rarer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import NamedTuple

@@ -4,8 +4,6 @@ The controller of a job also checks the job's Models and Datasets, but only when
 two controllers report a problem earlier, as soon as the Model or Dataset is created.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace

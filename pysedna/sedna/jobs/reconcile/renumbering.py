@@ -7,8 +7,6 @@ to it, would leave two workers at one camera, or a worker at a camera that the u
 Entries have no names, so we recognize an entry by its spec hash and by its node.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any
@@ -21,7 +19,7 @@ from pysedna.sedna.jobs.children.pod_state import may_run
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
-_Trait = tuple[str, str, str]  # the worker type, "hash" or "node", and the value
+type _Trait = tuple[str, str, str]  # the worker type, "hash" or "node", and the value
 
 
 def renumbered_workers(snapshot: JobSnapshot) -> set[str]:

@@ -6,8 +6,6 @@ cannot run without help, for example because of a crash loop, an image that cann
 worker is never both active and failed. Neither state is final: the status recovers when the workers do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any

@@ -3,8 +3,6 @@
 A record is stored before the worker is changed, and a worker is never changed because of a stale record.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Mapping
 from dataclasses import replace

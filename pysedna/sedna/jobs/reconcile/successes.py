@@ -14,8 +14,6 @@ of restarts of its container. After another start, the workers have to run again
 first, and then the record.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass

@@ -13,8 +13,6 @@ The API server, admission webhooks and Sedna's Global Manager all add fields to 
 worker, only the fields that the worker sets are compared.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -278,6 +276,6 @@ def _differences(desired: Any, live: Any, *, quantity: bool = False) -> int:
     if quantity:
         try:
             return exact_quantity(str(desired)) != exact_quantity(str(live))
-        except (ValueError, ArithmeticError):
+        except ValueError, ArithmeticError:
             return 1
     return str(desired).rstrip("/") != str(live).rstrip("/")

@@ -6,8 +6,6 @@ as it is stalled. A problem therefore stalls an object only if it does not pass 
 order in which objects are applied.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal
 

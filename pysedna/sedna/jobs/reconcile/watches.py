@@ -5,8 +5,6 @@ changes. An unrelated object may also occupy a name that one of the job's childr
 such an object is created or deleted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -5,8 +5,6 @@ node controller has marked a running pod as not ready, an old pod does not finis
 accepted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The step of a job's reconcile that carries a `Decision` out. A write that fails does not hold up the other writes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Nothing in a summary contains the credentials or the query of a URL.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -23,7 +21,7 @@ from pysedna.sedna.jobs.rollouts.waves import (
     is_waiting,
 )
 
-Phase = Literal["Running", "Complete", "Halted"]
+type Phase = Literal["Running", "Complete", "Halted"]
 _NAMES = 3  # how many sites a message names
 
 

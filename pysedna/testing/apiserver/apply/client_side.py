@@ -5,8 +5,6 @@ client-side. When kubectl later uses server-side apply, kubectl can take ownersh
 without causing conflicts.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from informers import Json

@@ -6,8 +6,6 @@ member of the set of fields. An element with children is itself a member only if
 sets of fields can share the same subtree objects, so a set must not be modified.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 from typing import Any
@@ -17,8 +15,8 @@ import msgspec
 from informers import Json
 from pysedna.testing.apiserver.apply.schema import FREE, Schema
 
-Path = tuple[str, ...]
-Fields = dict[str, Any]
+type Path = tuple[str, ...]
+type Fields = dict[str, Any]
 FIELD: Fields = {}
 """The subtree of a field that is in the set and has no children."""
 _ITSELF = {".": FIELD}

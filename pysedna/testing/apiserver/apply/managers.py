@@ -1,7 +1,5 @@
 """Reads and writes `metadata.managedFields`, the list of an object's field managers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
@@ -35,7 +33,7 @@ class ManagedFieldsEntry(NamedTuple):
     time: str | None
 
 
-Managers = Mapping[Identity, ManagedFieldsEntry]
+type Managers = Mapping[Identity, ManagedFieldsEntry]
 
 
 class ManagedFields(list[Json]):

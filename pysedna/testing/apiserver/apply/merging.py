@@ -1,7 +1,5 @@
 """Merges an applied configuration into an object, and removes fields from an object."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from informers import Json

@@ -4,8 +4,6 @@ The rules are the same as in the real API server, except that one of its bugs is
 workload to its current size does not take `replicas` away from the manager that owns it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import reduce
 from typing import NamedTuple

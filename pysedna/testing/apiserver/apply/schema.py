@@ -1,13 +1,11 @@
 """`Schema` describes which values a field may have, and whether field managers own a value as a whole or in parts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Literal
 
 from informers import Json
 
-Form = Literal["map", "list", "scalar"]
+type Form = Literal["map", "list", "scalar"]
 
 
 class Schema:

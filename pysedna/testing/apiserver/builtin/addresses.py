@@ -1,7 +1,5 @@
 """Loopback addresses for Services, pods and nodes, on which processes of this machine can listen."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterable
 

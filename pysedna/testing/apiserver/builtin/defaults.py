@@ -13,7 +13,7 @@ from pysedna.testing.apiserver.builtin.reading import empty
 from pysedna.testing.apiserver.builtin.types import type_of
 from pysedna.testing.apiserver.store.types import ResourceType
 
-_Default = Json | Callable[[Json], Json]
+type _Default = Json | Callable[[Json], Json]
 """Defaults for one part of an object: either values for its missing fields, or a function that adds such values."""
 _POD_SPEC = {
     "restartPolicy": "Always",

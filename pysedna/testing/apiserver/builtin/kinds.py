@@ -1,7 +1,5 @@
 """The built-in kinds of the stable Kubernetes APIs, with the properties that the store and API discovery need."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

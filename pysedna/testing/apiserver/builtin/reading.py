@@ -5,15 +5,13 @@ looks as if Go had encoded the object again: struct fields are present even if t
 fields are omitted.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import builtins
 import re
 from collections.abc import Callable
 from functools import cache
-from typing import Any, TypeAlias
+from typing import Any
 
 from informers import BadRequestError, Json
 from informers.objects import exact_quantity
@@ -21,7 +19,7 @@ from pysedna.testing.apiserver.builtin.types import fields, type_of
 from pysedna.testing.apiserver.store.failures import quote
 from pysedna.testing.apiserver.store.types import ResourceType
 
-Reader = Callable[[Any, "Place"], Any]
+type Reader = Callable[[Any, Place], Any]
 _METADATA = "meta.v1.ObjectMeta"
 _MANAGED_FIELDS = "[]meta.v1.ManagedFieldsEntry"
 _SCHEMA = "apiextensions.v1.JSONSchemaProps"
@@ -38,7 +36,7 @@ _UNCHECKED = {"string": str, "bool": bool}
 """Maps a Go type to a Python class. Every instance of the class is valid for the Go type, and needs no decoding."""
 
 
-Place: TypeAlias = "tuple[Place | list[str], str | int, str]"
+type Place = "tuple[Place | list[str], str | int, str]"
 """The position of a value in an object, as a tuple of three items.
 
 The three items are the `Place` of the enclosing value, the value's field name or index, and the Go type that declares
@@ -250,7 +248,7 @@ def _bytes(value: Any, place: Place) -> Any:
         raise _mismatch(value, place, "[]uint8")
     try:
         base64.b64decode(value.replace("\n", "").replace("\r", ""), validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         legal = re.match(r"[A-Za-z0-9+/\r\n]*", value)
         raise _Unreadable(f"illegal base64 data at input byte {legal.end() if legal else 0}") from None
     return value

@@ -3,8 +3,6 @@
 The embedded cluster and `FakeClient` both use these hooks, so both reject the same objects with the same messages.
 """
 
-from __future__ import annotations
-
 from informers import Json
 from pysedna.testing.apiserver.builtin.addresses import SERVICES, loopback_address
 from pysedna.testing.apiserver.builtin.defaults import set_job_selector, set_server_fields

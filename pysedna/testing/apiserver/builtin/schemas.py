@@ -1,7 +1,5 @@
 """Builds the server-side apply schemas of the built-in kinds from the table of their Go types."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 

@@ -5,8 +5,6 @@ by tests/kube/built_in_types.py. In the table, a type lists its fields as `NAME:
 names the attributes of `FieldType` that are set. The file is read on first use.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cache

@@ -5,8 +5,6 @@ collector writes through the API, so webhooks see the collector's writes. Each w
 still have the resource version that it had when the collector decided what to do with the object.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from contextlib import suppress

@@ -5,8 +5,6 @@ the store updates the graph with each write. The graph is therefore never stale,
 many kinds there are.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
@@ -18,7 +16,7 @@ if TYPE_CHECKING:
     from pysedna.testing.apiserver.registry.kinds import Kind
     from pysedna.testing.apiserver.store import Event, Json
 
-    Listener = Callable[[Json | None, Json | None], None]
+type Listener = Callable[[Json | None, Json | None], None]
 
 
 class ObjectGraph:

@@ -5,8 +5,6 @@ owners are gone. An owner that is deleted in the foreground waits for the depend
 owner is deleted with the orphan policy, the references to that owner are first removed from the dependents.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -16,7 +14,7 @@ from informers import Object
 
 FOREGROUND = "foregroundDeletion"
 ORPHAN = "orphan"
-Propagation = Literal["Background", "Foreground", "Orphan"]
+type Propagation = Literal["Background", "Foreground", "Orphan"]
 
 
 class Owner(enum.Enum):

@@ -4,8 +4,6 @@ The CEL engine, cel-expr-python, is large, so it is imported on first use. It is
 build it, and a new Python has to wait for their wheels.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from functools import cached_property, lru_cache

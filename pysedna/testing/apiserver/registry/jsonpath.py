@@ -13,9 +13,9 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
-_Step: TypeAlias = Callable[[Any], Iterable[Any]]
+type _Step = Callable[[Any], Iterable[Any]]
 _NAME = r"(?:\\.|[^\s.,\[\]$@{}])"
 _TOKEN = re.compile(
     rf"""[\s$@]+ | (?P<descent>\.\.)(?P<below>\w{_NAME}*)? | \.(?P<field>{_NAME}*)

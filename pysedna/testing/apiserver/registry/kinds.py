@@ -1,7 +1,5 @@
 """The kinds that the cluster serves: the stable built-in kinds, and the kinds defined by CustomResourceDefinitions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field

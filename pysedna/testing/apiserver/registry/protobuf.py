@@ -4,8 +4,6 @@ The JSON form depends on Go's rules for empty values: `omitempty` omits empty li
 unset pointers, but never structs.
 """
 
-from __future__ import annotations
-
 import base64
 import struct
 from collections.abc import Callable, Mapping
@@ -22,10 +20,10 @@ _MAGIC = b"k8s\0"
 _LIST, _MAP = "[]", "map[string]"
 _SCHEMA = "apiextensions.v1.JSONSchemaProps"
 
-Value = int | memoryview | None
+type Value = int | memoryview | None
 """The raw value of a protobuf field: an int for a varint, bytes for other wire types, or None if it is absent."""
-Message = Mapping[int, list[Value]]
-Reader = Callable[[Value], Any]
+type Message = Mapping[int, list[Value]]
+type Reader = Callable[[Value], Any]
 
 
 class ProtobufError(ValueError):

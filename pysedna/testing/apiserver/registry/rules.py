@@ -12,7 +12,7 @@ except the rule that makes a field immutable: operators rely on that rule, and t
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import Any, TypeAlias
+from typing import Any
 
 from informers import Json
 from pysedna.testing.apiserver.registry.expressions import (
@@ -44,7 +44,7 @@ on such a value could fail.
 # evaluator, a real API server supports dates and durations. It also allows more iterations.
 _OWN_LIMIT = re.compile("No matching overloads found.*|Iteration budget exceeded")
 _EACH = None  # a path step that stands for every item of a list, or every field of a map
-_Steps: TypeAlias = tuple[str | None, ...]
+type _Steps = tuple[str | None, ...]
 _ROOT = {name: {"type": "string"} for name in ("apiVersion", "kind")} | {
     "metadata": {"properties": {name: {"type": "string"} for name in ("name", "generateName")}}
 }

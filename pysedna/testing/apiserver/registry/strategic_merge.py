@@ -5,8 +5,6 @@ instead of being replaced. The `Schema` of a kind identifies these lists. The di
 delete), `$retainKeys`, `$deleteFromPrimitiveList/...` and `$setElementOrder/...` work as in the API server.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from informers import BadRequestError, Json

@@ -12,7 +12,7 @@ from informers.objects import unix_time
 from pysedna.testing.apiserver.registry.kinds import Kind
 from pysedna.testing.apiserver.store.failures import quote
 
-Cells = list[Any]
+type Cells = list[Any]
 
 
 class Heading(NamedTuple):
@@ -298,7 +298,7 @@ def _definition(obj: Json, now: float) -> Cells:
 
 
 _WIDE = "+Containers|+Images|+Selector"
-_Row = Callable[[Json, float], Cells]
+type _Row = Callable[[Json, float], Cells]
 _PLAIN: tuple[str, _Row] = ("Name|Age", lambda obj, now: [])
 _WEBHOOKS: tuple[str, _Row] = ("Name|Webhooks:integer|Age", lambda obj, now: [len(obj.get("webhooks") or ())])
 _TABLES: dict[str, tuple[str, _Row]] = {

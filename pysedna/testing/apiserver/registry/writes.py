@@ -29,7 +29,7 @@ _ATTEMPTS = 5
 _BODIES = {"binding": RequestKind("", "v1", "Binding"), "scale": RequestKind("autoscaling", "v1", "Scale")}
 _BINDING = ResourceType("", "v1", "Binding", "bindings")
 _SCALE = ResourceType("autoscaling", "v1", "Scale", "scales")
-Operation = Literal["CREATE", "UPDATE", "DELETE"]
+type Operation = Literal["CREATE", "UPDATE", "DELETE"]
 
 
 class Writes:

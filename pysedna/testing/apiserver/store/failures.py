@@ -32,19 +32,19 @@ class FieldError:
     reason: str = "FieldValueInvalid"
 
     @classmethod
-    def invalid(cls, field: str, value: object, text: str) -> "FieldError":
+    def invalid(cls, field: str, value: object, text: str) -> FieldError:
         return cls(field, f"Invalid value: {quote(value)}: {text}")
 
     @classmethod
-    def required(cls, field: str, text: str = "") -> "FieldError":
+    def required(cls, field: str, text: str = "") -> FieldError:
         return cls(field, f"Required value: {text}" if text else "Required value", "FieldValueRequired")
 
     @classmethod
-    def forbidden(cls, field: str, text: str) -> "FieldError":
+    def forbidden(cls, field: str, text: str) -> FieldError:
         return cls(field, f"Forbidden: {text}", "FieldValueForbidden")
 
     @classmethod
-    def unsupported(cls, field: str, value: object, supported: Iterable[object]) -> "FieldError":
+    def unsupported(cls, field: str, value: object, supported: Iterable[object]) -> FieldError:
         choices = ", ".join(quote(choice) for choice in supported)
         message = f"Unsupported value: {quote(value)}: supported values: {choices}"
         return cls(field, message, "FieldValueNotSupported")

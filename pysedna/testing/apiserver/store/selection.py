@@ -27,7 +27,7 @@ class Selection:
     @classmethod
     def parse(
         cls, resource: ResourceType, namespace: str | None, label_selector: str | None, field_selector: str | None
-    ) -> "Selection":
+    ) -> Selection:
         """Parse the selectors of a request.
 
         Raises `BadRequestError` for invalid syntax, and for a field selector that the resource does not support.

@@ -12,7 +12,7 @@ import msgspec
 from informers import Json, ObjectKey
 from pysedna.testing.apiserver.apply.schema import Schema
 
-EventType = Literal["ADDED", "MODIFIED", "DELETED"]
+type EventType = Literal["ADDED", "MODIFIED", "DELETED"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,7 +114,7 @@ class Stored:
         """The object as JSON."""
         return self.rendered("", lambda stored: msgspec.json.encode(stored.object))
 
-    def rendered(self, name: str, render: Callable[["Stored"], bytes]) -> bytes:
+    def rendered(self, name: str, render: Callable[[Stored], bytes]) -> bytes:
         """Return the cached encoding with this name. If there is none yet, call `render` to compute it."""
         found = self._renderings.get(name)
         if found is None:

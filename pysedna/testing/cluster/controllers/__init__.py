@@ -5,8 +5,6 @@ The garbage collector and the namespace controller deal with all kinds, so they 
 index of the embedded server's store. The simulated nodes work with any API server.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

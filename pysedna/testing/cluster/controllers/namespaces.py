@@ -1,7 +1,5 @@
 """Two controllers for namespaces: one empties deleted namespaces, and the other creates default ServiceAccounts."""
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 

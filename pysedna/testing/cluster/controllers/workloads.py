@@ -5,8 +5,6 @@ workload, passes them to that module, and sends the requests that the module ret
 duplicate pods, because a `Controller` reconciles a key again only after its own writes have reached its caches.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """Serves the kubelet endpoints for logs and exec. A real API server forwards kubectl's requests to these endpoints."""
 
-from __future__ import annotations
-
 import re
 import ssl
 from collections.abc import Iterator, Mapping

@@ -5,8 +5,6 @@ user. Bearer tokens are not an option, because kubectl does not send them over p
 which user owns the client's socket. A closed socket is listed with the user ID of root, but has the inode number 0.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import struct
@@ -17,7 +15,7 @@ from aiohttp import web
 
 from informers import ForbiddenError
 
-Address = tuple[str, int]
+type Address = tuple[str, int]
 
 # The constants and structures of sock_diag(7).
 _AF_NETLINK, _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST = 16, 4, 20, 1

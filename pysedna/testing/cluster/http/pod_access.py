@@ -1,7 +1,5 @@
 """Serves the pod subresources `log` and `exec`, which need a real process behind the pod."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import Any

@@ -4,8 +4,6 @@ Each message begins with the number of a channel. In version 5 of the protocol, 
 the end of standard input.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
@@ -26,7 +24,7 @@ from pysedna.testing.cluster.processes.process import SHIM
 
 _PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io")
 _STDIN, _STDOUT, _STDERR, _ERROR, _RESIZE, _CLOSE = 0, 1, 2, 3, 4, 255
-Write = Callable[[bytes], Coroutine[Any, Any, None]]
+type Write = Callable[[bytes], Coroutine[Any, Any, None]]
 
 
 async def execute(request: web.BaseRequest, launch: Path) -> web.StreamResponse:

@@ -1,7 +1,5 @@
 """Serves the log of a container, as `kubectl logs` expects it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -1,7 +1,5 @@
 """Sends review requests, such as an AdmissionReview, to webhooks over HTTPS."""
 
-from __future__ import annotations
-
 import base64
 import os
 import ssl

@@ -5,8 +5,6 @@ or does not match the pod's node selector or required node affinity. Resource re
 inter-pod affinity are ignored.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
@@ -128,6 +126,6 @@ def _holds(expression: JsonView, labels: Mapping[str, str]) -> bool:
             return value is None
     try:
         difference = int(value or "") - int(values[0])
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         return False
     return difference > 0 if expression["operator"] == "Gt" else difference < 0

@@ -3,8 +3,6 @@
 Both the simulated nodes and the nodes that run pods as processes use these functions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -8,8 +8,6 @@ The times in a status are only precise to the second. Between two calls of `adva
 this mapping is empty, and the times and the crash count are taken from the container's status instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -19,7 +17,7 @@ from informers.objects import unix_time
 from pysedna.controller import rfc3339
 from pysedna.testing.cluster.nodes.container_status import restart_delay, restarts, stop, terminated_state
 
-Timestamps = Mapping[str, float]
+type Timestamps = Mapping[str, float]
 # The maximum number of transitions per call of `advance`. Without a limit, a container that runs for 0 seconds and
 # restarts without delay would keep `advance` busy forever.
 _STEPS = 64

@@ -1,7 +1,5 @@
 """Creates the Node objects for the nodes that this process provides, and sends their heartbeats."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

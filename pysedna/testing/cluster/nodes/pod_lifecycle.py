@@ -4,8 +4,6 @@
 `sync_pod` again, and whether to delete the pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any

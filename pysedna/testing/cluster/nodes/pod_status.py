@@ -3,8 +3,6 @@
 The functions are pure. Both the simulated nodes and the nodes that run pods as processes use them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
@@ -13,7 +11,7 @@ from pysedna.controller import rfc3339, set_condition
 from pysedna.testing.cluster.nodes import container_status as c
 
 INIT = "initContainerStatuses"
-Advance = Callable[[Json, Mapping[str, Any], str, bool], Json]
+type Advance = Callable[[Json, Mapping[str, Any], str, bool], Json]
 """A function that returns the next status of a container.
 
 Its arguments are the container's current status, its spec, its restart policy, and whether it is an init container.

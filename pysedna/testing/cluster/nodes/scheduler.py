@@ -1,7 +1,5 @@
 """The scheduler of the embedded cluster. It binds each pod to the node that the `binding` module chooses."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from typing import Any

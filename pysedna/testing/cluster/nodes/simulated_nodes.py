@@ -3,8 +3,6 @@
 `PodRunner` writes the pod statuses that `pod_lifecycle` computes. It only touches pods on the given nodes.
 """
 
-from __future__ import annotations
-
 import itertools
 import threading
 import time

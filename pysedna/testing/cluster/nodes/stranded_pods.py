@@ -5,8 +5,6 @@ deletion. On a real cluster, the pod garbage collector deletes such pods after 4
 test can bind a pod to a nonexistent node and then write the pod's status itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The environment variables and the command of a container. Pure functions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
@@ -9,7 +7,7 @@ from typing import Any
 from informers.objects import JsonView
 from pysedna.testing.cluster.errors import CreateContainerError
 
-Read = Callable[[str, str], Mapping[str, bytes] | None]
+type Read = Callable[[str, str], Mapping[str, bytes] | None]
 """A function that takes a kind (ConfigMap or Secret) and a name, and returns the data of that object.
 
 The function returns None if the object does not exist.

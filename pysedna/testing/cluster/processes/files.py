@@ -1,7 +1,5 @@
 """Writes the files that containers find in their volumes."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 from pathlib import Path

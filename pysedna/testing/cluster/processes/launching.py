@@ -4,8 +4,6 @@ The launch is a dict with the command, environment and mounts of the container. 
 helper process that runs the container.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import sys
@@ -93,7 +91,7 @@ class Launcher:
         def read(kind: str, name: str) -> dict[str, bytes] | None:
             try:
                 obj = self._client.resource("v1", kind).get(ObjectKey(pod["metadata"]["namespace"], name))
-            except (NotFoundError, InvalidNameError):
+            except NotFoundError, InvalidNameError:
                 return None
             plain, encoded = obj.get("data") or {}, obj.get("binaryData") or {}
             if kind == "Secret":

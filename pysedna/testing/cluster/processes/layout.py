@@ -3,8 +3,6 @@
 All files are below one directory that only its owner can read.
 """
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass
 from pathlib import Path

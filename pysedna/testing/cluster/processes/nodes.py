@@ -1,7 +1,5 @@
 """`ProcessNodes`, the nodes that run pods as processes. This module also checks whether it is safe to start them."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """`ProcessOptions`, the options for nodes that run pods as processes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -4,8 +4,6 @@ The rewriting is needed for a container without a private mount namespace. Such 
 /etc/hosts file of its own.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Mapping
 

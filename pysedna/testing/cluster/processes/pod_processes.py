@@ -1,7 +1,5 @@
 """Tracks the processes of one pod, and the latest run (execution) of each container. The class is thread-safe."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Pure functions for pods that run as processes. They compute a pod's status, and decide what to start or stop."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any

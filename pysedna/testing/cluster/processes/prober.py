@@ -1,7 +1,5 @@
 """Runs the startup, readiness and liveness probes of containers that run as processes."""
 
-from __future__ import annotations
-
 import http.client
 import socket
 import ssl

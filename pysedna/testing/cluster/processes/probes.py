@@ -1,7 +1,5 @@
 """When a container is probed, and what the results mean. Pure functions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any

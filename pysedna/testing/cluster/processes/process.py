@@ -1,7 +1,5 @@
 """Starts and controls a shim, which is the helper process that runs one container."""
 
-from __future__ import annotations
-
 import json
 import math
 import os

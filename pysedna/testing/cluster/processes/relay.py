@@ -1,7 +1,5 @@
 """Implements Services on one machine. A relay listens on each Service's loopback address and forwards to its pods."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Runs pods as processes, by carrying out the decisions of `pods.sync_pod` and writing the pod statuses."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 import time

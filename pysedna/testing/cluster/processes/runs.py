@@ -5,8 +5,6 @@ about the latest run. The node replaces this object when the process starts or e
 status from the `ContainerRun`, and says when to start the next run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any

@@ -1,13 +1,11 @@
 """Services as pods see them: names, environment variables, and the pods behind each port. Pure functions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from informers import Object
 
-Address = tuple[str, int]
+type Address = tuple[str, int]
 
 
 def host_names(services: Iterable[Object], namespace: str) -> dict[str, str]:

@@ -1,7 +1,5 @@
 """Pure functions that determine where each volume of a pod is on this machine, and which files the volume contains."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

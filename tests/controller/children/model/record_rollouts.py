@@ -4,8 +4,6 @@ Run `python -m tests.controller.children.model.record_rollouts`; it needs Go and
 module plays the kubelet: a pod becomes ready unless its image is "bad". Tests refer to some of the states by a label.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import tempfile
@@ -39,7 +37,7 @@ KEPT = {
     | {"suspend", "type", "clusterIP"},
 }
 RUNNING = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 
 class Subject:
@@ -93,7 +91,7 @@ class Subject:
                 obj = next(events).object
 
 
-Create = Callable[..., Subject]
+type Create = Callable[..., Subject]
 
 
 def pod_spec(image: str = "v1", **fields: Any) -> Json:

@@ -10,7 +10,7 @@ import pytest
 from informers import Object
 from pysedna.controller.children.model.readiness import Readiness, readiness
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 ROWS = [json.loads(line) for line in Path(__file__).with_name("rollouts.jsonl").read_text().splitlines()]
 LABELED: dict[str, Json] = {label: obj for _, label, obj in ROWS if label}
 STATES = {"Current": "Ready", "InProgress": "InProgress", "Terminating": "InProgress", "Failed": "Failed"}

@@ -1,7 +1,5 @@
 """What an object is to an owner, for the tracking annotations that the other tests do not produce."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

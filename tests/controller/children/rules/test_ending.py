@@ -1,7 +1,5 @@
 """What happens to each child when its owner is deleted or opts out. The rows are those of the table in `ending`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

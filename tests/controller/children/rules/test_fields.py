@@ -1,7 +1,5 @@
 """How managedFields are read and rewritten, for the shapes that the other tests do not produce."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

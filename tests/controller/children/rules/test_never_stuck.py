@@ -50,7 +50,7 @@ def contains(stored: Any, part: Any) -> bool:
     if isinstance(part, dict):
         return all(name in stored and contains(stored[name], value) for name, value in part.items())
     if isinstance(part, list):
-        return len(stored) == len(part) and all(map(contains, stored, part))
+        return len(stored) == len(part) and all(map(contains, stored, part, strict=False))
     return bool(stored == part)
 
 

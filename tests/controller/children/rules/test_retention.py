@@ -1,7 +1,5 @@
 """Which children are deleted, for the kinds and options that the other tests do not use."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The work for an owner grows no faster than the number of its children, and unchanged children are not decoded."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A fleet of three sites, before and after a bad model."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.sedna.jobs.rollouts.fleet import Fleet

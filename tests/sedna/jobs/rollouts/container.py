@@ -1,7 +1,5 @@
 """`Container`: a worker without a readiness probe, which a kubelet restarts with its real backoff."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pysedna.testing.cluster.nodes.container_status import restart_delay

@@ -7,8 +7,6 @@ cache keeps the download for the pod's revision.
 A worker whose spec contains "brief", or whose node is in `Fleet.faulty`, is ready for a few seconds after each start.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """A worker without a readiness probe is ready in each turn of a crash loop. No rule takes that moment for health."""
 
-from __future__ import annotations
-
 import pytest
 
 from pysedna.sedna.jobs.rollouts.site import MIN_READY

@@ -1,7 +1,5 @@
 """A rollout keeps its promises beside absent, broken and new sites, foreign edits, and kills of the manager."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A status says what a rollout waits for, and gives advice only when a step is overdue."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.sedna.jobs import make, world

@@ -1,7 +1,5 @@
 """A worker stops only for a successor that its node is prepared for, and a failed successor gives way again."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from typing import Any

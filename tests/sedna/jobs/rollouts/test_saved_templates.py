@@ -1,7 +1,5 @@
 """The template to which a site goes back has to pass the same access check as the template in a job's spec."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from functools import partial

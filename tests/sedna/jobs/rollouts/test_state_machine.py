@@ -4,11 +4,8 @@ The machine runs only the pure rules. A manager that is killed between storing a
 that reads old records after a change of the leader, is one of its steps.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 import pytest
 from hypothesis import Phase, settings
@@ -22,7 +19,6 @@ from pysedna.sedna.jobs.rollouts import waves
 from pysedna.sedna.jobs.rollouts.records import OnTrial, Pods, Revision, Rollout, Site, State, Ticket
 from tests.sedna.jobs.rollouts.container import Container
 
-T = TypeVar("T")
 SITES = st.integers(0, 7)
 AGES = st.sampled_from([0, 0, 0, 1, 2, 5])  # how many changes a cache has not seen
 URLS = st.sampled_from(["good1", "good2", "good3", "crash1", "crash2", "hang", "expired", "goodbrief"])
@@ -81,7 +77,7 @@ class Victim:
     has_new_template: bool = False
 
 
-def older(history: list[T], age: int) -> T:
+def older[T](history: list[T], age: int) -> T:
     return history[max(0, len(history) - 1 - age)]
 
 

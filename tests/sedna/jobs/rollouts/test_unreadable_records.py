@@ -1,7 +1,5 @@
 """A record that cannot be read pauses the objects that depend on it, until a user discards the record."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

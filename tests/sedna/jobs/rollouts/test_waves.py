@@ -1,7 +1,5 @@
 """An edit of a Model reaches its sites in waves, and halts at the first site that has to go back."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`LearningJob`: a job that learns in rounds. The scenario plays its workers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

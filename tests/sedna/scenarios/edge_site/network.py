@@ -1,7 +1,5 @@
 """The network of a scenario: links that can fail."""
 
-from __future__ import annotations
-
 import select
 import socket
 import socketserver

@@ -1,7 +1,5 @@
 """Edge nodes: one interface for the simulated local controller and Sedna's."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from abc import ABC, abstractmethod

@@ -1,7 +1,5 @@
 """Server-side apply: who owns which fields after a write, and what an applied configuration changes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import reduce
 from typing import Any
@@ -260,7 +258,7 @@ sets = st.frozensets(st.lists(st.sampled_from(["f:a", "f:b", 'k:{"name":"x"}']),
 def _tree(fields: Iterable[Path]) -> Fields:
     tree: Fields = {}
     for path in fields:
-        tree = union(tree, reduce(lambda below, element: {element: below}, reversed(path), Fields()))
+        tree = union(tree, reduce(lambda below, element: {element: below}, reversed(path), {}))
     return tree
 
 

@@ -1,7 +1,5 @@
 """Addresses that clusters on the same machine choose independently."""
 
-from __future__ import annotations
-
 import ipaddress
 
 import pytest

@@ -1,7 +1,5 @@
 """What the table of built-in types says, in the words of `FieldType`."""
 
-from __future__ import annotations
-
 import pytest
 
 from pysedna.testing.apiserver.builtin.types import FieldType, fields, is_atomic, type_of

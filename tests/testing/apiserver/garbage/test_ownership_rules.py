@@ -1,7 +1,5 @@
 """When the garbage collector deletes an object because its owners are gone."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Random objects: the server either stores them, and can return them, or refuses them with a reason."""
 
-from __future__ import annotations
-
 import copy
 import time
 from collections.abc import Iterator

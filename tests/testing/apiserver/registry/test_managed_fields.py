@@ -1,7 +1,5 @@
 """The managers of stored objects: they are recorded with a write, and never prevent it."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from typing import Any
 

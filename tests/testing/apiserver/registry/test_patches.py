@@ -1,7 +1,5 @@
 """Merge patches, strategic merge patches and their directives, as pure functions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -4,8 +4,6 @@
 `tests/kube/clientgo`: `cut -f2 ../../testing/apiserver/registry/encoded_by_go.tsv | go run ./encode`.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """CEL rules in the schemas of custom resources: which values they refuse, and with which message."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any
 
 import msgspec

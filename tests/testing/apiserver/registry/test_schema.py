@@ -1,7 +1,5 @@
 """Schemas of custom resources: pruning, defaults, validation and its messages."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

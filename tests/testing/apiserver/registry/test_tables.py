@@ -1,7 +1,5 @@
 """Table cells and ages, as pure functions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

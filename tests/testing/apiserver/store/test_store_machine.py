@@ -15,7 +15,7 @@ from pysedna.testing.apiserver.store import DeleteOptions, ResourceType, Store, 
 THINGS = ResourceType("", "v1", "Thing", "things")
 OTHERS = ResourceType("", "v1", "Other", "others")
 NAMESPACES = ("a", "a-b")
-State = dict[str, Json]
+type State = dict[str, Json]
 
 keys = st.builds(ObjectKey, st.sampled_from(NAMESPACES), st.sampled_from("xy"))
 values = st.sampled_from(["", "red", "blue"])

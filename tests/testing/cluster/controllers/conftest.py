@@ -1,7 +1,5 @@
 """Fixtures: clusters with controllers and simulated nodes, and helpers that wait for changes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

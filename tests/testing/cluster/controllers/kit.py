@@ -1,7 +1,5 @@
 """Creates, reads and waits for the objects of one namespace."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The garbage collector deletes dependents of all kinds, on the embedded and the real cluster."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Jobs, on the embedded cluster and on the real controller."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

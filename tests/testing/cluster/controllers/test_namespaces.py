@@ -1,7 +1,5 @@
 """Namespaces get a default service account, and are emptied before they are removed."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers import Client

@@ -1,7 +1,5 @@
 """Simulated nodes on the embedded and the real cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Deployments, StatefulSets and DaemonSets, on the embedded and the real cluster with simulated nodes."""
 
-from __future__ import annotations
-
 from functools import partial
 from itertools import takewhile
 from pathlib import Path

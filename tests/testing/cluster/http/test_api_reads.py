@@ -1,7 +1,5 @@
 """Reading over HTTP: get, list, response formats, discovery, and refused requests."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.api import Api

@@ -1,7 +1,5 @@
 """Creating, changing and deleting built-in objects over HTTP."""
 
-from __future__ import annotations
-
 import pytest
 
 from informers.objects.views import Json

@@ -1,7 +1,5 @@
 """CustomResourceDefinitions and their objects over HTTP."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """JSON at and beyond the limits: the server either refuses it with 400, or stores an object that it can serve."""
 
-from __future__ import annotations
-
 import base64
 import json
 from typing import Any

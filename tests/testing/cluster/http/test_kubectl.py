@@ -1,7 +1,5 @@
 """Requests of kubectl that the embedded cluster refuses. Supported ones are in tests/conformance/clients."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Watches over HTTP."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from contextlib import closing

@@ -1,7 +1,5 @@
 """What only the embedded cluster does with webhooks, and what an API server says about broken ones."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Callable, Iterator

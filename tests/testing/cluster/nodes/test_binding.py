@@ -1,7 +1,5 @@
 """Which nodes a pod fits on, as a table."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The status of a simulated pod over time, and when to update it next."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any

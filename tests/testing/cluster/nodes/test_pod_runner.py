@@ -1,7 +1,5 @@
 """Writing the status of pods: conflicts, and the state kept between two updates."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import Mock
 

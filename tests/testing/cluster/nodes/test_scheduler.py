@@ -1,7 +1,5 @@
 """The scheduler where the cluster changes meanwhile: an old cache, a terminating namespace."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

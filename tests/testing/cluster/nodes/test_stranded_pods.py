@@ -1,7 +1,5 @@
 """Pods on nodes that do not exist: which are deleted at once, and which are left alone."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A cluster with process nodes, and one that an ordinary user has started."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys
@@ -45,7 +43,7 @@ def ordinary_python() -> list[str]:
         command = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", *variables, python]
         try:
             subprocess.run([*command, "-c", "import aiohttp, msgspec"], cwd="/", check=True, capture_output=True)
-        except (OSError, subprocess.CalledProcessError):
+        except OSError, subprocess.CalledProcessError:
             continue
         return command
     pytest.skip("no Python that an ordinary user can run has the packages of this project")

@@ -1,7 +1,5 @@
 """Runs pods on process nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path

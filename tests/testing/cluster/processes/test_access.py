@@ -1,7 +1,5 @@
 """Only the user of a cluster that runs processes, and root, can use it."""
 
-from __future__ import annotations
-
 import os
 import socket
 import stat

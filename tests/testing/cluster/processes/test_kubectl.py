@@ -1,7 +1,5 @@
 """kubectl logs, exec and cp."""
 
-from __future__ import annotations
-
 import os
 import pty
 import shutil

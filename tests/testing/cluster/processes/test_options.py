@@ -1,7 +1,5 @@
 """The options of `pysedna localcluster` for process nodes."""
 
-from __future__ import annotations
-
 import pytest
 
 from pysedna.cli import cli

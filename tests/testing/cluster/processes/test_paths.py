@@ -1,7 +1,5 @@
 """Paths and host names in the texts of containers without private mounts."""
 
-from __future__ import annotations
-
 import pytest
 
 from pysedna.testing.cluster.processes.paths import replacements, rewrite

@@ -1,7 +1,5 @@
 """An embedded cluster rejects the other users of the machine."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

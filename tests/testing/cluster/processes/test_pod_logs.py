@@ -1,7 +1,5 @@
 """Reading the log of a container while it is written."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

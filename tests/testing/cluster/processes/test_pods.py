@@ -1,7 +1,5 @@
 """What a node does for a pod, given what it knows about its containers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

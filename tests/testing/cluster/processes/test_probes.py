@@ -1,7 +1,5 @@
 """When containers are probed, what the results mean, and what process nodes refuse."""
 
-from __future__ import annotations
-
 import http.server
 import threading
 from collections.abc import Iterator

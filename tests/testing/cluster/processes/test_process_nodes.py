@@ -1,7 +1,5 @@
 """Pods that run as processes, once as the user of the tests and once as an ordinary user."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """What pods know about Services, and which pods are behind them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The program that runs a container."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

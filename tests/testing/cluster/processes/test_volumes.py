@@ -1,7 +1,5 @@
 """What is behind the volumes of a pod."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`ClaimRequests`: reads and changes the PersistentVolumeClaims of a StatefulSet. `claims` plans the changes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 

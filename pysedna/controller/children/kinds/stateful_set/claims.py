@@ -5,8 +5,6 @@ unchanged, and enlarge each claim. If a replica is added later, its claim starts
 we enlarge the claim once it is bound.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`PodRequests`: reads and changes the pods of a StatefulSet that is replaced or created. `pods` plans the changes."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from informers import (

@@ -9,8 +9,6 @@ Once the new StatefulSet exists, we delete each pod that it cannot use. When it 
 the label and the reference from them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from informers import Json, LabelSelector, Object

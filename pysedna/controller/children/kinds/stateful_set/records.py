@@ -4,8 +4,6 @@ An annotation of the owner lists the StatefulSets that are being replaced. For e
 the old and the new StatefulSet. `replacing` defines both formats.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from informers import (

@@ -24,8 +24,6 @@ and we ignore it. A StatefulSet may also stop being desired in the middle of its
 us find the pods that it has left behind (see `pods`).
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

@@ -16,8 +16,6 @@
 This module puts the steps in order. All state is in the cluster, and each step can be repeated after a crash.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import replace

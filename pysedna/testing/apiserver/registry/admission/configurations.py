@@ -1,7 +1,5 @@
 """Defaults and validation of MutatingWebhookConfigurations and ValidatingWebhookConfigurations."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from urllib.parse import urlsplit

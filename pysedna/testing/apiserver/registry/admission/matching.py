@@ -1,7 +1,5 @@
 """Decides whether a webhook is called for a request, based on its rules, its selectors and its CEL match conditions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """Parses the responses of webhooks. Denials and invalid responses cause the same errors as in a real API server."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import msgspec

@@ -4,8 +4,6 @@ Other requests can change the object while the webhooks are being called. After 
 `pysedna.testing.apiserver.registry.writes` therefore checks whether the object has changed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import uuid
@@ -23,8 +21,8 @@ from pysedna.testing.apiserver.registry.patches import json_patch
 from pysedna.testing.apiserver.store import ResourceType, Store
 from pysedna.testing.apiserver.store.metadata import same
 
-Call = Callable[[Json, bytes], Awaitable[bytes]]
-Complete = Callable[[Json], Json]
+type Call = Callable[[Json, bytes], Awaitable[bytes]]
+type Complete = Callable[[Json], Json]
 _MUTATING, _VALIDATING = (built_in(f"{type}WebhookConfiguration").resource for type in ("Mutating", "Validating"))
 _log = logging.getLogger(__name__)
 

@@ -11,8 +11,6 @@ With the arguments `exec FILE tty|- COMMAND...`, the shim instead runs another c
 container, and reads the container's launch from FILE.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import select

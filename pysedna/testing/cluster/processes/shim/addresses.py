@@ -10,8 +10,6 @@ The address is replaced with the pod's address in two cases:
 - A `connect` goes to localhost, and the pod itself listens on the requested port.
 """
 
-from __future__ import annotations
-
 import _socket
 import ctypes
 import fcntl

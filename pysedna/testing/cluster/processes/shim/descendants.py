@@ -1,7 +1,5 @@
 """Tracks and kills all processes that a container has started, including daemons and processes in other sessions."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import signal

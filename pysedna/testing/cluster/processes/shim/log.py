@@ -1,7 +1,5 @@
 """Writes the log of a container, and prefixes each line with the time at which it was written."""
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import suppress

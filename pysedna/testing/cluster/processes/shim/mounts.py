@@ -3,8 +3,6 @@
 Root can create such a view. Other users can only do so if the kernel allows user namespaces.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 from contextlib import suppress

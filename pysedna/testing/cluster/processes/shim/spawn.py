@@ -1,7 +1,5 @@
 """Starts a container's first process with its mounts, address, working directory, environment and standard streams."""
 
-from __future__ import annotations
-
 import _socket
 import ctypes
 import os
