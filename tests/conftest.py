@@ -6,8 +6,6 @@ Each is started when the first test of a process needs it, and shared by the tes
 `own_process` and `living_threads` are for tests that measure what the process uses.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import secrets
@@ -73,6 +71,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             items[:] = [item for item in items if item.get_closest_marker(marker) is None]
 
 
+@pytest.hookimpl(optionalhook=True)
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
     """`-n auto`: more workers than CPUs, because tests wait. The fast tests wait less than the others."""
     return len(os.sched_getaffinity(0)) + (1 if "not slow" in config.option.markexpr else 2)
@@ -83,8 +82,9 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     """Run a test that is marked `own_process` in a new interpreter, which no other test has used."""
     if pyfuncitem.get_closest_marker("own_process") is None or IN_OWN_PROCESS in os.environ:
         return None
-    seed = pyfuncitem.config.getoption("hypothesis_seed")
-    options = ["-p", "no:cacheprovider", f"--hypothesis-seed={seed}", "-m", pyfuncitem.config.option.markexpr]
+    options = ["-p", "no:cacheprovider", "-m", pyfuncitem.config.option.markexpr]
+    if (seed := pyfuncitem.config.getoption("hypothesis_seed")) is not None:
+        options.append(f"--hypothesis-seed={seed}")
     done = subprocess.run(
         [sys.executable, "-m", "pytest", *options, pyfuncitem.nodeid],
         cwd=pyfuncitem.config.rootpath,
