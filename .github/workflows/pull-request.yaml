@@ -19,10 +19,10 @@ jobs:
       matrix:
         target: [lint, lint-workflows, docs, dist, demo, test]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {persist-credentials: false}
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with: {python-version-file: .python-version}
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         if: matrix.target == 'lint-workflows'
       - run: make ${{ matrix.target }}

@@ -5,8 +5,6 @@ deploy/Dockerfile and writes the disk. No image is pulled: Debian with conda-for
 ``python:3.15-slim``, and Debian's PostgreSQL for ``postgres:18``.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import os
