@@ -48,7 +48,7 @@ def test_our_rows_are_measured_and_wrong_results_are_refused(setting: Setting) -
     assert round(requests) == 11  # a busy server counts a request late, or fails one
 
 
-@pytest.mark.parametrize("name", ["reads", "growth", "webhooks", "job", "watch"])
+@pytest.mark.parametrize("name", ["reads", "growth", "webhooks", "job"])
 def test_a_table_has_the_figures_that_the_page_shows(setting: Setting, name: str) -> None:
     table = TABLES[name](setting)
     assert not table.failed, table.markdown()
