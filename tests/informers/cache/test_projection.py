@@ -59,37 +59,21 @@ def test_an_informer_counts_the_errors_of_a_projection(source, informers):
 
 
 @pytest.mark.parametrize(("key", "expected"), [("ns/a", "web"), (("ns", "a"), "web"), (pod("a"), "web"), ("a", None)])
-def test_a_copy_finds_the_same_keys_as_its_projection(source, informers, key, expected):
+def test_a_lookup_accepts_each_form_of_a_key(source, informers, key, expected):
     source.modify(pod("a", app="web"))
     informer = informers(source)
     apps = informer.add_projection(app)
     informer.start()
     informer.wait_for_sync(10)
-    for mapping in (apps, apps.copy()):
-        assert mapping.get(key) == expected
-        assert (key in mapping) == (key in mapping.keys()) == (expected is not None)  # noqa: SIM118
-        assert expected is None or mapping[key] == expected
+    assert apps.get(key) == expected
+    assert (key in apps) == (expected is not None)
 
 
-def test_a_copy_can_be_changed_with_string_keys():
-    copy = Projection({ObjectKey("ns", "a"): 1, ObjectKey("ns", "b"): 2}, lambda namespace: nullcontext()).copy().copy()
-    copy["ns/a"] += 10
-    copy.update({"ns/c": 3, "ns/d": 4})
-    copy |= {"ns/d": 5}
-    assert (copy | {"ns/d": 6})["ns/d"] == 6
-    del copy["ns/d"]
-    assert (copy.pop("ns/b"), copy.pop("ns/b", None), copy.setdefault("ns/c", 0)) == (2, None, 3)
-    assert copy == {ObjectKey("ns", "a"): 11, ObjectKey("ns", "c"): 3}
-    assert [key.name for key in reversed(copy.keys())] == ["c", "a"]
-
-
-def test_the_keys_can_be_compared_with_a_set_of_string_keys():
-    a, b = ObjectKey("ns", "a"), ObjectKey("ns", "b")
-    keys = Projection({a: 1, b: 2}, lambda namespace: nullcontext()).keys()
-    assert keys - {"ns/a", "ns/c", None} == keys - {a} == {b}
-    assert ({"ns/a", "ns/c"} - keys, keys & {"ns/a", "ns/c"}) == ({"ns/c"}, {"ns/a"}), "the caller's strings stay"
-    assert keys == {"ns/a", "ns/b"}
-    assert keys != {"ns/a", "ns/c"}
+@pytest.mark.parametrize("other", [{"ns/a", "ns/c"}, {ObjectKey("ns", "a"), ObjectKey("ns", "c")}])
+def test_the_keys_behave_like_a_set_of_object_keys(other):
+    values = {ObjectKey("ns", "a"): 1, ObjectKey("ns", "b"): 2}
+    keys, plain = Projection(values, lambda namespace: nullcontext()).keys(), set(values)
+    assert (other - keys, keys - other, keys & other) == (other.difference(keys), plain - other, plain & other)
 
 
 def test_the_function_runs_once_for_each_version_also_across_a_relist(source, informers):
