@@ -1,4 +1,4 @@
-"""Shows text from objects and files so that it cannot control the terminal or forge a line of the log."""
+"""Prepares text for people. Text from objects and files cannot control the terminal or forge a line of the log."""
 
 import logging
 import re
@@ -10,6 +10,11 @@ _CONTROLS = re.compile(r"[\x00-\x08\x0a-\x1f\x7f-\x9f\u200e\u200f\u2028-\u202e\u
 def printable(line: str) -> str:
     """Replace each control character, including the line break, with its escape sequence in Python."""
     return _CONTROLS.sub(lambda control: ascii(control[0])[1:-1], line)
+
+
+def counted(number: int, noun: str) -> str:
+    """Return text such as "1 job" or "2 jobs"."""
+    return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
 class TextFormatter(logging.Formatter):

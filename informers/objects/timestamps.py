@@ -10,7 +10,7 @@ from informers.support.arguments import checked
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MICROSECOND = timedelta(microseconds=1)
-_RFC3339 = re.compile(r"(\d{4}-\d\d-\d\d)[Tt](\d\d:\d\d:\d\d)(?:\.(\d+))?([Zz]|[+-]\d\d:\d\d)", re.ASCII)
+_RFC3339 = re.compile(r"\d{4}-\d\d-\d\d[Tt]\d\d:\d\d:\d\d(\.\d+)?([Zz]|[+-]\d\d:\d\d)", re.ASCII)
 
 
 @checked
@@ -44,13 +44,10 @@ def parse_micro_time(text: object) -> int | None:
 
     Fractional digits after the sixth are ignored.
     """
-    match = _RFC3339.fullmatch(text) if isinstance(text, str) else None
-    if match is None:
+    if not (isinstance(text, str) and _RFC3339.fullmatch(text)):  # `fromisoformat` accepts other forms too
         return None
-    day, clock, digits, zone = match.groups()
-    fraction = (digits or "")[:6].ljust(6, "0")
     try:
-        moment = datetime.fromisoformat(f"{day}T{clock}.{fraction}{zone.upper().replace('Z', '+00:00')}")
+        moment = datetime.fromisoformat(text.upper())
     except ValueError:
         return None
     return (moment - _EPOCH) // _MICROSECOND

@@ -86,8 +86,8 @@ def make_trusted_directory(path: str | Path) -> Path:
     return trusted_path(directory)
 
 
-def write_private(path: str | Path, content: str) -> Path:
-    """Create or replace a file atomically, with mode 0600. Return its resolved path.
+def write_private(path: str | Path, content: str | bytes, mode: int = 0o600) -> Path:
+    """Create or replace a file atomically. Return its resolved path. Only the owner's bits of `mode` are used.
 
     :raises OSError: the file cannot be written, or fails the checks of `trusted_path`
     """
@@ -96,8 +96,9 @@ def write_private(path: str | Path, content: str) -> Path:
         raise OSError(errno.EINVAL, f"{target} is not a regular file")
     descriptor, unfinished = tempfile.mkstemp(prefix=f".{target.name}.", dir=target.parent)
     try:
-        with open(descriptor, "w", encoding="utf-8") as file:
-            file.write(content)
+        with open(descriptor, "wb") as file:
+            file.write(content.encode() if isinstance(content, str) else content)
+        os.chmod(unfinished, mode & stat.S_IRWXU)
         os.replace(unfinished, target)
     except BaseException:
         Path(unfinished).unlink(missing_ok=True)

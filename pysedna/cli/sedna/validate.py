@@ -10,7 +10,7 @@ from pysedna.cli.manifest_files import read_files
 from pysedna.cli.operator.manifests import folder
 from pysedna.cli.sedna.host_paths import host_paths_option
 from pysedna.cli.sedna.plugins import inspect_controllers
-from pysedna.printable import printable
+from pysedna.printable import counted, printable
 
 if TYPE_CHECKING:
     from pysedna.sedna.edge import HostPaths
@@ -49,17 +49,13 @@ def command(files: tuple[str, ...], host_paths: HostPaths) -> None:
         checked += report.checked
         skipped.update(f"{kind} in {api_version}" for api_version, kind in report.skipped)
         mistakes += len(report.mistakes)
-    summary = f"checked {_count(checked, 'object')} in {_count(read, 'file')}"
+    summary = f"checked {counted(checked, 'object')} in {counted(read, 'file')}"
     if validator.unchecked_rules:
-        summary += f", except for {_count(validator.unchecked_rules, 'rule')} that only a real API server checks"
+        summary += f", except for {counted(validator.unchecked_rules, 'rule')} that only a real API server checks"
     for kind, number in skipped.items():
-        click.echo(printable(f"skipped {_count(number, 'object')} of the unknown kind {kind}"), err=True)
+        click.echo(printable(f"skipped {counted(number, 'object')} of the unknown kind {kind}"), err=True)
     if mistakes:
-        raise Failure(f"{summary}: {_count(mistakes, 'mistake')} found")
+        raise Failure(f"{summary}: {counted(mistakes, 'mistake')} found")
     if not checked and not skipped:
-        raise Failure(f"found no objects in {_count(read, 'file')}")
+        raise Failure(f"found no objects in {counted(read, 'file')}")
     click.echo(f"{summary}: no mistakes found", err=True)
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number} {noun}{'' if number == 1 else 's'}"

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from informers.objects import rfc3339, unix_time
+from pysedna.printable import counted
 from pysedna.sedna.api.common import FIELDS_IGNORED
 from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
@@ -190,7 +191,7 @@ def _connection_findings(snapshot: Snapshot, links: Mapping[str, Link]) -> Findi
     title = f"The local controller of {names} is not connected"
     if len(links) > 1:
         title = f"The local controllers of {len(links)} nodes are not connected"
-    message = f"{names}: {waiting} object{'' if waiting == 1 else 's'} could not be sent."
+    message = f"{names}: {counted(waiting, 'object')} could not be sent."
     if not waiting:
         message = f"The manager has no connection to {names}."
     advice = (

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from textwrap import wrap
 
 from informers.objects import unix_time
-from pysedna.printable import printable
+from pysedna.printable import counted, printable
 from pysedna.sedna.status.diagnose import notes
 from pysedna.sedna.status.rollouts import names_of
 from pysedna.sedna.status.snapshot import Finding, Job, Rollout, Snapshot
@@ -30,14 +30,14 @@ def describe(snapshot: Snapshot, findings: Sequence[Finding], now: float, width:
 def _headline(snapshot: Snapshot, findings: Sequence[Finding]) -> str:
     jobs = snapshot.jobs
     states = Counter(job.state for job in jobs)
-    tally = f"{_count(len(jobs), 'job')}: " + ", ".join(f"{number} {state}" for state, number in states.items())
+    tally = f"{counted(len(jobs), 'job')}: " + ", ".join(f"{number} {state}" for state, number in states.items())
     bad = len({job for finding in findings for job in finding.jobs})
     if bad:
-        return f"{bad} of {_count(len(jobs), 'job')} {'needs' if bad == 1 else 'need'} attention."
+        return f"{bad} of {counted(len(jobs), 'job')} {'needs' if bad == 1 else 'need'} attention."
     if not findings:
         verdict = "No job needs attention" if states["failed"] else "Nothing is wrong"
         return f"{verdict}. {tally if jobs else 'There are no jobs'}."
-    return f"{_count(len(findings), 'problem')}{f', but no job is affected. {tally}' if jobs else ''}."
+    return f"{counted(len(findings), 'problem')}{f', but no job is affected. {tally}' if jobs else ''}."
 
 
 def _job(job: Job, now: float) -> str:
@@ -71,7 +71,7 @@ def _rollouts(rollouts: Sequence[Rollout], now: float, width: int) -> Iterator[s
             title = f"The rollout of {name} is running ({duration(now - unix_time(rollout.since, now))})"
             yield "\n".join([*wrap(title, width), *_progress(rollout, width)])
     if complete:
-        more = [f"and {_count(len(complete) - LISTED, 'more complete rollout')}"] if complete[LISTED:] else []
+        more = [f"and {counted(len(complete) - LISTED, 'more complete rollout')}"] if complete[LISTED:] else []
         yield "\n".join([*(line for lines in complete[:LISTED] for line in lines), *more])
 
 
@@ -87,7 +87,7 @@ def _progress(rollout: Rollout, width: int) -> list[str]:
 
 def _tally(rollout: Rollout) -> str:
     groups = (len(rollout.replacing), "being replaced"), (rollout.waiting, "waiting")
-    parts = [f"{rollout.updated} of {_count(rollout.sites, 'site')} updated"]
+    parts = [f"{rollout.updated} of {counted(rollout.sites, 'site')} updated"]
     parts += [f"{number} {words}" for number, words in groups if number]
     parts += [f"{len(names)} {reason} ({names_of(names)})" for reason, names in rollout.left_out.items()]
     return printable(f"{', '.join(parts)}; {rollout.serving} serving")
@@ -108,7 +108,3 @@ def duration(seconds: float) -> str:
         if whole < limit:
             return f"{whole // size} {unit}"
     return f"{whole // 86400} days"
-
-
-def _count(number: int, singular: str) -> str:
-    return f"{number} {singular}{'' if number == 1 else 's'}"

@@ -1,9 +1,10 @@
 """Writes the files that containers find in their volumes."""
 
-import os
+import stat
 from collections.abc import Collection
 from pathlib import Path
 
+from informers.support import write_private
 from pysedna.testing.cluster.errors import CreateContainerError
 from pysedna.testing.cluster.processes.volumes import Mount, Volume
 
@@ -24,7 +25,8 @@ def prepare(volume: Volume) -> None:
         if path not in expected and path.is_file() and not path.is_symlink():
             path.unlink()
     for name, (content, mode) in volume.files.items():
-        replace(volume.path / name, content, mode)
+        make_directory((volume.path / name).parent)
+        write_private(volume.path / name, content, mode | stat.S_IRUSR)
 
 
 def prepare_source(mount: Mount) -> None:
@@ -44,16 +46,6 @@ def prepare_source(mount: Mount) -> None:
 def make_directory(path: Path) -> None:
     """Create a directory that only its owner can access, and any missing parent directories."""
     path.mkdir(parents=True, exist_ok=True, mode=0o700)
-
-
-def replace(path: Path, content: bytes, mode: int = 0o600) -> None:
-    """Atomically write a file that only its owner can access. Readers see either the old or the new content."""
-    make_directory(path.parent)
-    new = path.with_name(f".{path.name}.new")
-    new.unlink(missing_ok=True)
-    with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode & 0o700 | 0o400), "wb") as file:
-        file.write(content)
-    new.rename(path)
 
 
 def remove_logs(directory: Path, *, keep: Collection[int]) -> None:

@@ -12,7 +12,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO, Any, cast
 
-from pysedna.testing.cluster.processes.files import replace
+from informers.support import write_private
+from pysedna.testing.cluster.processes.files import make_directory
 
 SHIM = [sys.executable, "-I", "-S", str(Path(__file__).with_name("shim"))]
 _KILLED = 137  # 128 + SIGKILL
@@ -38,7 +39,8 @@ class Process:
         self._grace = math.inf
         self._thread = threading.Thread(target=self._listen, name=f"container-{self._shim.pid}", daemon=True)
         try:
-            replace(file, json.dumps({**launch, "shim": self._shim.pid}).encode())
+            make_directory(file.parent)
+            write_private(file, json.dumps({**launch, "shim": self._shim.pid}))
         except OSError:
             with self._shim:
                 self._shim.kill()
