@@ -57,8 +57,8 @@ def local_webhooks(
     """Serve the webhooks of a manager, and make a `LocalCluster` or `ControlPlane` call them within the block.
 
     The manager does not have to be running, because this function itself opens the resources that were added with
-    `Manager.lifespan`. The webhook server listens on a loopback address with a new certificate, which is created with
-    ``openssl``. The webhook configurations are named after the manager, and apply only to the manager's namespaces.
+    `Manager.lifespan`. The webhook server listens on a loopback address with a new certificate. The webhook
+    configurations are named after the manager, and apply only to the manager's namespaces.
 
     :param manager: a manager whose webhooks have all been declared. The CRDs that the webhooks refer to must be
         installed already, or be among `crds`
@@ -88,7 +88,7 @@ def local_webhooks(
             f"only a LocalCluster or ControlPlane on loopback can call these webhooks, not {client.server}"
         )
     probe = _Probe(client, manager.name)
-    if not (manager.webhooks() or crds):  # nothing to serve, so openssl is not needed
+    if not (manager.webhooks() or crds):  # nothing to serve
         probe.configure([])
         yield
         return

@@ -61,14 +61,6 @@ def test_a_client_whose_cluster_cannot_call_this_machine_is_refused() -> None:
         pass
 
 
-def test_a_manager_without_webhooks_does_not_need_openssl(
-    embedded_cluster: Cluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("PATH", "")
-    with local_webhooks(Manager(embedded_cluster.client, name="none")):
-        pass
-
-
 @pytest.fixture
 def deployed(embedded_cluster: Cluster, namespace: str) -> Iterator[Any]:
     """The webhook configuration of a deployed operator, which matches no request."""

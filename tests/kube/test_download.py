@@ -16,10 +16,10 @@ from pathlib import Path
 import pytest
 
 from pysedna.cli import cli
-from pysedna.testing import BinariesMissingError, InstallError, Settings, install_binaries, self_signed
+from pysedna.testing import BinariesMissingError, InstallError, Settings, install_binaries
 from pysedna.testing.control_plane import download
-from pysedna.testing.control_plane.binaries import find_binaries, find_openssl
-from pysedna.testing.control_plane.download import OPENSSL, PACKAGES, Package
+from pysedna.testing.control_plane.binaries import find_binaries
+from pysedna.testing.control_plane.download import PACKAGES, Package
 from tests.support.command_line import CliRunner
 
 pytestmark = pytest.mark.kube  # `make kube` installs py-rattler
@@ -31,10 +31,9 @@ LAST = f"{PACKAGES[-1].name}-{PACKAGES[-1].version}-0.tar.bz2"
 def archive_of(package: Package) -> bytes:
     data = io.BytesIO()
     with tarfile.open(fileobj=data, mode="w:bz2") as archive:
-        files = dict.fromkeys((*package.programs, "unwanted"), "bin") | dict.fromkeys(package.libraries, "lib")
-        for name, folder in files.items():
+        for name in (*package.programs, "unwanted"):
             script = f"#!/bin/sh\necho {name}\n".encode()
-            entry = tarfile.TarInfo(f"{folder}/{name}")
+            entry = tarfile.TarInfo(f"bin/{name}")
             entry.size, entry.mode = len(script), 0o755
             archive.addfile(entry, io.BytesIO(script))
     return data.getvalue()
@@ -49,7 +48,7 @@ class Channel(ThreadingHTTPServer):
         self.files, self.index, self.requests = {}, {}, []
         self.flowing, self.stalled = threading.Event(), threading.Event()
         self.flowing.set()
-        for package in (OPENSSL, *PACKAGES):
+        for package in PACKAGES:
             name = f"{package.name}-{package.version}-0.tar.bz2"
             data = self.files[name] = archive_of(package)
             self.index[name] = {
@@ -115,21 +114,10 @@ def test_the_command_keeps_only_the_programs_and_prints_their_folder(channel: Ch
     assert subprocess.check_output([Path(result.stdout.strip(), "kubectl")]) == b"kubectl\n"
 
 
-def test_a_machine_without_openssl_gets_it(channel: Channel, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    monkeypatch.setattr(download, "OPENSSL", replace(OPENSSL, sha256={}))
-    monkeypatch.setenv("PATH", "")
-    with pytest.raises(FileNotFoundError, match="pysedna install-kube"):
-        self_signed(tmp_path, "127.0.0.1")
-    install_binaries(channel=channel.url)
-    program = Path(find_openssl(None))
-    assert subprocess.check_output([program]) == b"openssl\n"
-    assert (program.parent / "../lib/libcrypto.so.3").is_file()
-
-
 def test_progress_rises_to_the_size_of_all_packages(channel: Channel) -> None:
     reports = []
     install_binaries(channel=channel.url, progress=lambda *report: reports.append(report))
-    total = sum(len(data) for name, data in channel.files.items() if not name.startswith("openssl"))
+    total = sum(map(len, channel.files.values()))
     assert reports == sorted(reports)
     assert reports[-1] == (total, total)
 

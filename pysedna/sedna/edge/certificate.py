@@ -7,16 +7,14 @@ mount a ConfigMap that contains only the certificate.
 import base64
 import ssl
 import tempfile
-from datetime import UTC, datetime
 
 from cryptography import x509
-from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+from cryptography.hazmat.primitives.serialization import Encoding
 
 from informers import NotFoundError, ObjectKey
 from informers.kinds import SECRET
 from pysedna.controller import Manager
+from pysedna.serving.certificates import new_certificate
 
 CERTIFICATE, KEY = "tls.crt", "tls.key"
 
@@ -36,7 +34,7 @@ class SharedCertificate:
     def load(self) -> None:
         """Load the Secret into `context`, and publish the certificate in the ConfigMap.
 
-        If the Secret does not exist, it is first created with a new self-signed certificate.
+        If the Secret does not exist, it is first created with a self-signed certificate that never expires.
 
         Raises the errors of the Kubernetes client. Raises OSError if the Secret does not contain a certificate and the
         matching private key.
@@ -45,7 +43,8 @@ class SharedCertificate:
         try:
             secret = self._secrets.get(self._key)
         except NotFoundError:
-            data = {name: base64.b64encode(pem).decode() for name, pem in _self_signed().items()}
+            files = zip((CERTIFICATE, KEY), new_certificate("pysedna-manager"), strict=True)
+            data = {name: base64.b64encode(pem).decode() for name, pem in files}
             secret = self._secrets.create({"metadata": metadata, "type": "kubernetes.io/tls", "data": data})
         chain, key = (base64.b64decode(secret.get("data", {}).get(name, "")) for name in (CERTIFICATE, KEY))
         with tempfile.NamedTemporaryFile(buffering=0) as file:
@@ -63,25 +62,3 @@ class SharedCertificate:
             self._maps.patch(self._key, {"data": public})
         except NotFoundError:
             self._maps.create({"metadata": metadata, "data": public})
-
-
-def _self_signed() -> dict[str, bytes]:
-    """Return a new self-signed certificate and its private key.
-
-    The certificate never expires (RFC 5280, 4.1.2.5). Its validity begins in 1970, so that a node whose clock is behind
-    also accepts the certificate.
-    """
-    key = ec.generate_private_key(ec.SECP256R1())
-    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "pysedna-manager")])
-    certificate = x509.CertificateBuilder(
-        issuer_name=name,
-        subject_name=name,
-        public_key=key.public_key(),
-        serial_number=x509.random_serial_number(),
-        not_valid_before=datetime(1970, 1, 1, tzinfo=UTC),
-        not_valid_after=datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC),
-    ).sign(key, hashes.SHA256())
-    return {
-        CERTIFICATE: certificate.public_bytes(Encoding.PEM),
-        KEY: key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()),
-    }

@@ -7,7 +7,6 @@ cache while the other two come from envtest.
 """
 
 import os
-import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
@@ -17,26 +16,11 @@ from pysedna.testing.control_plane.settings import ASSETS, PROGRAMS, Settings, v
 
 KUBERNETES_VERSION = "1.34.3"
 ETCD_VERSION = "3.4.16"
-OPENSSL_VERSION = "3.6.5"
 
 
 def cache_directory(settings: Settings) -> Path:
     """Return the cache directory for the pinned versions of Kubernetes and etcd."""
     return settings.cache / f"{KUBERNETES_VERSION}-etcd-{ETCD_VERSION}"
-
-
-def openssl_directory(settings: Settings) -> Path:
-    """Return the cache directory for openssl and its libraries, which the program expects in ``../lib``."""
-    return settings.cache / f"openssl-{OPENSSL_VERSION}" / "lib"
-
-
-def find_openssl(settings: Settings | None) -> str:
-    """Return the path of openssl on the PATH, or else in the cache. Raises FileNotFoundError if neither has it."""
-    if found := shutil.which("openssl"):
-        return found
-    if not is_program(cached := openssl_directory(settings or Settings.from_environment()) / "openssl"):
-        raise FileNotFoundError("the program openssl is missing: install it, or run `pysedna install-kube`")
-    return str(trusted_path(cached))
 
 
 def find_binaries(settings: Settings, programs: Sequence[str] = PROGRAMS) -> Mapping[str, Path]:

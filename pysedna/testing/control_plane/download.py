@@ -20,10 +20,8 @@ from informers.support import checked, make_trusted_directory, needs_extra
 from pysedna.testing.control_plane.binaries import (
     ETCD_VERSION,
     KUBERNETES_VERSION,
-    OPENSSL_VERSION,
     cache_directory,
     is_program,
-    openssl_directory,
 )
 from pysedna.testing.control_plane.errors import InstallError
 from pysedna.testing.control_plane.settings import ASSETS, Settings
@@ -46,8 +44,6 @@ class Package:
 
     On a platform that is not listed, the download is verified with the checksum in the channel's index.
     """
-    libraries: tuple[str, ...] = ()
-    """The shared libraries that are put next to the programs."""
 
 
 PACKAGES = (
@@ -70,13 +66,6 @@ PACKAGES = (
         {"linux-64": "1d64241b9bc5bd6513094543b98e19ce80918b9df392cee6e001aebaafadcc8e"},
     ),
 )
-OPENSSL = Package(
-    "openssl",
-    OPENSSL_VERSION,
-    ("openssl",),
-    {"linux-64": "9c1533f1cf784f0e250919c0c9762d0b0e6bc727a79290ffb7cea1ceca1d038c"},
-    libraries=("libcrypto.so.3", "libssl.so.3"),
-)
 
 _INDEX_SECONDS = 180
 _STALL_SECONDS = 60
@@ -92,8 +81,7 @@ def install_binaries(
     """Install etcd, kube-apiserver, kube-controller-manager and kubectl into the cache, and return their directory.
 
     If the programs are already in the cache, the network is not used. If several calls run concurrently, one call
-    installs the programs and the others wait for it. If the PATH lacks openssl, which makes the certificate for etcd,
-    that program is installed too.
+    installs the programs and the others wait for it.
 
     :param settings: the location of the cache; by default it is read from the environment variables
     :param channel: the name or URL of conda-forge or a mirror
@@ -103,9 +91,6 @@ def install_binaries(
     :raises OSError: the cache cannot be written
     """
     settings = settings or Settings.from_environment()
-    if shutil.which("openssl") is None:
-        make_trusted_directory(settings.cache)
-        install_packages([OPENSSL], openssl_directory(settings), channel=channel)
     return install_packages(PACKAGES, cache_directory(settings), channel=channel, progress=progress)
 
 
@@ -163,8 +148,6 @@ async def _install(packages: Sequence[Package], channel: str, staging: Path, pro
         extract(archive, staging / package.name)
         for program in package.programs:
             (staging / package.name / "bin" / program).rename(staging / "bin" / program).chmod(0o755)
-        for library in package.libraries:
-            (staging / package.name / "lib" / library).rename(staging / "bin" / library).chmod(0o644)
         shutil.rmtree(staging / package.name)
 
 
