@@ -84,7 +84,7 @@ from informers.rest.client import Client
 from informers.rest.request import CommandResult, ResourceInfo
 from informers.rest.resource import Resource
 from informers.rest.retry import retry_on_conflict
-from informers.transport.impersonation import Impersonation
+from informers.transport.config.impersonation import Impersonation
 from informers.transport.trace import RequestTrace
 
 _MARKER = "This package is part of the distribution pysedna."  # see pysedna/hiding.py

@@ -1,4 +1,7 @@
-"""HTTP connections: deadlines, TLS, kubeconfig files and credentials.
+"""Sends HTTP requests, each with one deadline.
+
+`transport` is the entrance. It gets the server and the credentials from the folder `config`. The other modules are the
+connections below both: `pool` keeps them, `dialer` opens them, and `http11` and `http2` speak the protocols.
 
 The other packages of this project may import the names below. Users of the library import from `informers` instead.
 """

@@ -39,9 +39,11 @@ from pysedna.controller.helpers.ownership import (
     remove_finalizer,
     set_controller_reference,
 )
-from pysedna.controller.loop.async_client import AsyncClient, AsyncResource
+from pysedna.controller.loop.client.async_client import AsyncClient, AsyncResource
 from pysedna.controller.loop.controller import Controller
-from pysedna.controller.loop.predicates import (
+from pysedna.controller.loop.processor import ControllerStatus
+from pysedna.controller.loop.result import Result
+from pysedna.controller.loop.watching.predicates import (
     Predicate,
     all_of,
     any_of,
@@ -52,10 +54,15 @@ from pysedna.controller.loop.predicates import (
     owned_by,
     owners,
 )
-from pysedna.controller.loop.processor import ControllerStatus
-from pysedna.controller.loop.references import named_by
-from pysedna.controller.loop.result import Result
-from pysedna.controller.loop.watches import ALL_NAMESPACES, LOW_PRIORITY, CacheOptions, Owns, Watch, every_object
+from pysedna.controller.loop.watching.references import named_by
+from pysedna.controller.loop.watching.watches import (
+    ALL_NAMESPACES,
+    LOW_PRIORITY,
+    CacheOptions,
+    Owns,
+    Watch,
+    every_object,
+)
 from pysedna.controller.manager.election import LeaderElection
 from pysedna.controller.manager.health import Response
 from pysedna.controller.manager.manager import Manager

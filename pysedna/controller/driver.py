@@ -21,10 +21,10 @@ from functools import partial
 
 from informers import Event, EventType, InformersError, ObjectKey, Reason
 from pysedna.controller.clusters.members import Members
+from pysedna.controller.loop.client.request_pool import RunAll, one_by_one
 from pysedna.controller.loop.controller import Controller
-from pysedna.controller.loop.request_pool import RunAll, one_by_one
 from pysedna.controller.loop.result import Result
-from pysedna.controller.loop.watches import event_handler
+from pysedna.controller.loop.watching.watches import event_handler
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 
 

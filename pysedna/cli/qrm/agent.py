@@ -187,7 +187,7 @@ def command(
 
     from informers.metrics import PrometheusEventMetrics
     from informers.record import EventBroadcaster
-    from pysedna.controller.loop.metrics import CollectorRegistry
+    from pysedna.controller.loop.reporting.metrics import CollectorRegistry
     from pysedna.controller.manager.health import Check, HealthServer
     from qrm.eviction.manager import EvictionManager
     from qrm.eviction.memory import MemoryMeter

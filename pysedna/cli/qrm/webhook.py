@@ -74,7 +74,7 @@ def command(
 
     from pysedna.admission import Certificate
     from pysedna.admission.server import AdmissionServer
-    from pysedna.controller.loop.metrics import CollectorRegistry
+    from pysedna.controller.loop.reporting.metrics import CollectorRegistry
     from pysedna.controller.manager.health import HealthServer
     from qrm.webhook import Rules, manifests
     from qrm.webhook.manifests import NAME

@@ -26,7 +26,7 @@ from pysedna.controller.children.state import findings
 from pysedna.controller.children.state.findings import Examiner
 from pysedna.controller.errors import TemporaryError
 from pysedna.controller.helpers.changes import merge_patch, with_changes
-from pysedna.controller.loop.caches import get_live
+from pysedna.controller.loop.watching.caches import get_live
 
 _EDITABLE = ("labels", "annotations", "finalizers")  # the metadata that the reconcile function may edit in a child
 

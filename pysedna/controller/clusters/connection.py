@@ -17,11 +17,11 @@ from pysedna.controller.clusters.metrics import RequestCounter
 from pysedna.controller.clusters.requests import Requests, overseen_client
 from pysedna.controller.clusters.users import Users
 from pysedna.controller.loop.attempt import Attempt
-from pysedna.controller.loop.caches import Cache
+from pysedna.controller.loop.client.own_writes import OwnWrites
 from pysedna.controller.loop.controller import Controller
-from pysedna.controller.loop.own_writes import OwnWrites
-from pysedna.controller.loop.watched import WatchedKinds
-from pysedna.controller.loop.watches import LOW_PRIORITY, Watch
+from pysedna.controller.loop.watching.caches import Cache
+from pysedna.controller.loop.watching.watched_kinds import WatchedKinds
+from pysedna.controller.loop.watching.watches import LOW_PRIORITY, Watch
 
 _STOP_SECONDS = 1.0
 _PROBE_BYTES = 1 << 20

@@ -17,7 +17,7 @@ from pysedna.controller.clusters.turns import TICK, Turns
 from pysedna.controller.clusters.users import Users
 from pysedna.controller.errors import ClusterNotFound, ClusterUnavailable
 from pysedna.controller.loop.attempt import Attempt, Origin
-from pysedna.controller.loop.caches import Cache
+from pysedna.controller.loop.watching.caches import Cache
 from workqueue.clock import Deadline
 
 _log = logging.getLogger(__name__)

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from informers import ObjectKey
 from pysedna.controller.loop.attempt import Attempt, Origin
 from pysedna.controller.loop.backlog import InitialKeys
-from pysedna.controller.loop.watches import LOW_PRIORITY
+from pysedna.controller.loop.watching.watches import LOW_PRIORITY
 from workqueue import WorkQueue
 
 _LONGEST_DELAY = 5.0  # seconds

@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 from informers import ObjectKey
 from informers.record import EventRecorder
 from pysedna.controller.errors import Cancelled
-from pysedna.controller.loop.caches import Cache, CachedReader
-from pysedna.controller.loop.guarded_backend import Guard, GuardedBackend, OnWrite, WritesInFlight
-from pysedna.controller.loop.owner_check import OwnerCheck
-from pysedna.controller.loop.request_pool import RunAll, one_by_one
+from pysedna.controller.loop.client.guarded_backend import Guard, GuardedBackend, OnWrite, WritesInFlight
+from pysedna.controller.loop.client.owner_check import OwnerCheck
+from pysedna.controller.loop.client.request_pool import RunAll, one_by_one
+from pysedna.controller.loop.watching.caches import Cache, CachedReader
 from workqueue import Clock, MonotonicClock, WorkQueue
 
 if TYPE_CHECKING:

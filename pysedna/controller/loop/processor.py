@@ -25,16 +25,16 @@ from informers.support import configured_tracer
 from leaderelection import NotLeading
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.attempt import Attempt, Gate, Origin, ReconcileLog
-from pysedna.controller.loop.caches import Cache
-from pysedna.controller.loop.failure_log import FailureLog
-from pysedna.controller.loop.metrics import ControllerMetrics
-from pysedna.controller.loop.own_writes import OwnWrites
+from pysedna.controller.loop.client.own_writes import OwnWrites
+from pysedna.controller.loop.client.request_pool import RunAll
 from pysedna.controller.loop.pace import Pace
-from pysedna.controller.loop.request_pool import RunAll
+from pysedna.controller.loop.reporting.failure_log import FailureLog
+from pysedna.controller.loop.reporting.metrics import ControllerMetrics
+from pysedna.controller.loop.reporting.watchdog import Watchdog
 from pysedna.controller.loop.result import Decision, Ending, Requeue, Result, decide, ungrouped
 from pysedna.controller.loop.resync import Resync
 from pysedna.controller.loop.runtime import Runtime
-from pysedna.controller.loop.watchdog import Watchdog
+from pysedna.controller.loop.watching.caches import Cache
 from workqueue import Clock, Statistics, WorkQueue
 
 _log = logging.getLogger(__name__)
@@ -258,7 +258,7 @@ class Processor:
     ) -> AbstractContextManager[Callable[[Result | Exception | None], None]]:
         if (tracer := configured_tracer()) is None:
             return _UNTRACED
-        from pysedna.controller.loop.tracing import traced
+        from pysedna.controller.loop.reporting.tracing import traced
 
         return traced(tracer, key, attempt, controller=self._name, kind=self._caches[0].kind[1])
 

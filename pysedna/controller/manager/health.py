@@ -24,7 +24,7 @@ from urllib.parse import parse_qs, urlsplit
 from informers.redaction import redact
 from informers.support import checked
 from pysedna.controller.errors import AddressUnavailable
-from pysedna.controller.loop.metrics import CollectorRegistry, exposition
+from pysedna.controller.loop.reporting.metrics import CollectorRegistry, exposition
 from pysedna.serving.addresses import listen, parse_address
 from pysedna.serving.connections import MAX_HEADER_BYTES, Connections, Limits, Phase
 from workqueue.fork import after_fork, disown_socket

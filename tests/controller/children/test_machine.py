@@ -22,7 +22,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 from informers import AlreadyExistsError, ObjectKey, Resource, ServiceUnavailableError
 from informers.rest.request import Request
 from pysedna.controller import Controller
-from pysedna.controller.loop.request_pool import one_by_one
+from pysedna.controller.loop.client.request_pool import one_by_one
 from pysedna.testing.apiserver.store import Event
 from pysedna.testing.convergence.process import Connection, Crash, Process
 from pysedna.testing.convergence.scenario import Scenario, StepRecord

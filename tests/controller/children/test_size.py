@@ -13,7 +13,7 @@ from pysedna.controller.children.model.tracking import ChildId, Owner
 from pysedna.controller.children.rules.plan import CHANGED, Write
 from pysedna.controller.children.state.retries import Retries
 from pysedna.controller.children.state.throttling import ROUNDS, WriteThrottle
-from pysedna.controller.loop.request_pool import one_by_one
+from pysedna.controller.loop.client.request_pool import one_by_one
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, MAP, POD, App, child, pod_spec
 from workqueue.testing import FakeClock

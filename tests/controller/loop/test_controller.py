@@ -15,9 +15,9 @@ from informers.testing import FakeListWatch
 from leaderelection import NotLeading
 from pysedna.controller import Cancelled, Context, Controller, Watch
 from pysedna.controller.context import ReconcileContext
-from pysedna.controller.loop.metrics import ControllerMetrics
+from pysedna.controller.loop.reporting.metrics import ControllerMetrics
 from pysedna.controller.loop.runtime import Runtime
-from pysedna.controller.loop.watches import own_key
+from pysedna.controller.loop.watching.watches import own_key
 from pysedna.testing import FakeClient
 from tests.support.waiting import TIMEOUT, eventually
 from workqueue import WorkQueue

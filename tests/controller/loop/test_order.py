@@ -6,7 +6,7 @@ import pytest
 
 from informers import Event, ObjectKey, Reason
 from pysedna.controller import LOW_PRIORITY, Watch
-from pysedna.controller.loop.watches import event_handler, initial_priority, own_key
+from pysedna.controller.loop.watching.watches import event_handler, initial_priority, own_key
 from tests.controller.builders import make_event, make_object
 from workqueue import WorkQueue
 from workqueue.testing import FakeClock

@@ -9,8 +9,8 @@ import pytest
 from informers import GroupVersionKind, Indexer, InformerStopped, Object, ObjectKey, Timeout, WatchEvent, WatchStream
 from pysedna.controller import CacheOptions, Cancelled, Context, Manager, Result, owner_reference
 from pysedna.controller.loop.attempt import Attempt
-from pysedna.controller.loop.caches import Cache
-from pysedna.controller.loop.own_writes import OwnWrites
+from pysedna.controller.loop.client.own_writes import OwnWrites
+from pysedna.controller.loop.watching.caches import Cache
 from pysedna.testing import FakeClient
 from tests.controller.builders import make_object
 from tests.support.managers import RunManager

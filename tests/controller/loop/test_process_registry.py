@@ -4,7 +4,7 @@ import pytest
 from prometheus_client import CollectorRegistry, Counter, Gauge
 
 from pysedna.controller import Manager
-from pysedna.controller.loop import metrics
+from pysedna.controller.loop.reporting import metrics
 from pysedna.testing import FakeClient
 
 

@@ -4,7 +4,7 @@ from typing import Any
 
 from informers import ObjectKey, Reason
 from pysedna.controller import LOW_PRIORITY, Watch, generation_changed
-from pysedna.controller.loop.watches import event_handler, own_key, priority
+from pysedna.controller.loop.watching.watches import event_handler, own_key, priority
 from tests.controller.builders import make_event, make_object
 
 KIND = ("v1", "ConfigMap")

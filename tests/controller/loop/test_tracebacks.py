@@ -8,7 +8,7 @@ import pytest
 
 from informers import ObjectKey
 from pysedna.controller import Context, Manager
-from pysedna.controller.loop.failure_log import TracebackLog
+from pysedna.controller.loop.reporting.failure_log import TracebackLog
 from pysedna.testing import FakeClient
 from tests.support.managers import RunManager
 from tests.support.waiting import eventually

@@ -12,7 +12,7 @@ import pytest
 from informers import ObjectKey
 from pysedna.controller import Context, Manager
 from pysedna.controller.loop.attempt import Attempt
-from pysedna.controller.loop.watchdog import Watchdog
+from pysedna.controller.loop.reporting.watchdog import Watchdog
 from pysedna.testing import FakeClient
 from tests.support.managers import RunManager
 from tests.support.waiting import TIMEOUT, eventually

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 from pysedna.controller.errors import AddressUnavailable
-from pysedna.controller.loop.metrics import CollectorRegistry, ControllerMetrics
+from pysedna.controller.loop.reporting.metrics import CollectorRegistry, ControllerMetrics
 from pysedna.controller.manager.health import Check, HealthServer, answer
 from pysedna.serving.addresses import family_of, parse_address
 from pysedna.serving.connections import MAX_HEADER_BYTES, Limits

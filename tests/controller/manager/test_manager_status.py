@@ -13,7 +13,7 @@ from informers.errors import ForbiddenError
 from informers.record.recorder import MESSAGE_LIMIT, RECENT
 from leaderelection import Config
 from pysedna.controller import LeaderElection, Manager
-from pysedna.controller.loop.metrics import CollectorRegistry
+from pysedna.controller.loop.reporting.metrics import CollectorRegistry
 from pysedna.controller.manager.health import HealthServer, Response
 from pysedna.testing import FakeClient
 from tests.support.cluster import Cluster

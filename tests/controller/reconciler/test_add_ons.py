@@ -24,7 +24,7 @@ from pysedna.controller.children.model.tracking import COMPLETED, CONTROLLER, OW
 from pysedna.controller.children.requests.owner import OwnerHandle
 from pysedna.controller.diff.dry_run import DryRun
 from pysedna.controller.diff.runner import Runner
-from pysedna.controller.loop.metrics import NO_STATE, ObjectState
+from pysedna.controller.loop.reporting.metrics import NO_STATE, ObjectState
 from pysedna.controller.reconciler.object_states import object_states
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.testing import FakeClient, assert_converges, running_manager

@@ -18,9 +18,9 @@ from pysedna.controller.children.state.engine import Engine
 from pysedna.controller.children.state.memory import Memory
 from pysedna.controller.children.state.owned import OwnedKinds
 from pysedna.controller.loop.attempt import Attempt
-from pysedna.controller.loop.caches import Cache
-from pysedna.controller.loop.own_versions import OwnVersions
-from pysedna.controller.loop.watches import own_key
+from pysedna.controller.loop.watching.caches import Cache
+from pysedna.controller.loop.watching.own_versions import OwnVersions
+from pysedna.controller.loop.watching.watches import own_key
 from pysedna.testing import FakeClient, reconcile_once
 from tests.support.waiting import TIMEOUT
 from tests.support.widgets import widget, widget_definition

@@ -8,7 +8,7 @@ from informers import Client, Object
 from informers.errors import ForbiddenError
 from informers.metrics import PrometheusEventMetrics
 from informers.record import EventBroadcaster
-from pysedna.controller.loop.metrics import CollectorRegistry
+from pysedna.controller.loop.reporting.metrics import CollectorRegistry
 from pysedna.testing import FakeClient, FakeRecorder
 from tests.support.cluster import Cluster
 

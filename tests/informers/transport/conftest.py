@@ -285,7 +285,7 @@ def service_account(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, certificate
     folder.mkdir()
     (folder / "token").write_text("t1")
     (folder / "ca.crt").write_bytes((certificates / "ca.crt").read_bytes())
-    monkeypatch.setattr("informers.transport.config.SERVICE_ACCOUNT", folder)
+    monkeypatch.setattr("informers.transport.config.endpoint.SERVICE_ACCOUNT", folder)
     monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "fd00::1")
     monkeypatch.setenv("KUBERNETES_SERVICE_PORT", "443")
     return folder

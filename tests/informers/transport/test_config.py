@@ -12,8 +12,8 @@ import traceback
 import pytest
 
 from informers import Client, ConfigError, ConnectionRefused, TlsError, UnauthorizedError
-from informers.transport.config import InClusterSource, UrlSource
-from informers.transport.kubeconfig import KubeconfigSource
+from informers.transport.config.endpoint import InClusterSource, UrlSource
+from informers.transport.config.kubeconfig import KubeconfigSource
 from tests.support.waiting import eventually
 
 STORED = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "namespace": "ns", "uid": "u"}}
@@ -214,7 +214,7 @@ def test_a_plugin_that_does_not_exist_is_an_error_with_its_hint(kubeconfig, plug
 
 
 def test_a_plugin_that_hangs_is_ended(kubeconfig, plugin, monkeypatch):
-    monkeypatch.setattr("informers.transport.exec_plugin.LONGEST_RUN", 0.3)
+    monkeypatch.setattr("informers.transport.config.exec_plugin.LONGEST_RUN", 0.3)
     with pytest.raises(ConfigError, match=r"did not finish within 0\.3 s"):
         Client.from_kubeconfig(kubeconfig("https://127.0.0.1:1", plugin("time.sleep(60)")))
 
@@ -222,7 +222,7 @@ def test_a_plugin_that_hangs_is_ended(kubeconfig, plugin, monkeypatch):
 @pytest.fixture
 def no_pause(monkeypatch):
     """A configuration that did not help is loaded again at once, instead of after 5 s."""
-    monkeypatch.setattr("informers.transport.credentials._PAUSE", 0.0)
+    monkeypatch.setattr("informers.transport.config.credentials._PAUSE", 0.0)
 
 
 def test_refused_credentials_are_loaded_again_once(serve_tls, kubeconfig, no_pause):

@@ -6,8 +6,8 @@ import time
 import pytest
 
 from informers.errors import ConfigError, ConnectionRefused, TlsError, UnauthorizedError
-from informers.transport.config import Endpoint
-from informers.transport.credentials import Credentials
+from informers.transport.config.credentials import Credentials
+from informers.transport.config.endpoint import Endpoint
 from informers.transport.dialer import Server
 from informers.transport.pool import Pool
 
@@ -19,7 +19,7 @@ UNTRUSTED = TlsError("the certificate is not accepted")
 @pytest.fixture(autouse=True)
 def patient(monkeypatch):
     """Requests wait for a configuration that is due, however busy the machine."""
-    monkeypatch.setattr("informers.transport.credentials._RELOAD_WAIT", 30.0)
+    monkeypatch.setattr("informers.transport.config.credentials._RELOAD_WAIT", 30.0)
 
 
 class Tokens:
@@ -81,7 +81,7 @@ def test_an_expired_configuration_is_loaded_before_the_request():
 
 
 def test_a_request_does_not_wait_for_a_slow_plugin_while_the_old_credential_may_be_good(monkeypatch):
-    monkeypatch.setattr("informers.transport.credentials._RELOAD_WAIT", 0.01)
+    monkeypatch.setattr("informers.transport.config.credentials._RELOAD_WAIT", 0.01)
     finish = threading.Event()
 
     class Slow(Tokens):
@@ -108,6 +108,6 @@ def test_a_configuration_that_cannot_be_loaded_leaves_the_old_one_and_is_tried_a
 
 
 def test_a_configuration_is_used_once_it_can_be_loaded_again(monkeypatch):
-    monkeypatch.setattr("informers.transport.credentials._PAUSE", 0.0)
+    monkeypatch.setattr("informers.transport.config.credentials._PAUSE", 0.0)
     credentials = Credentials(Tokens("a", ConfigError("half a file"), "b", expires_after=0))
     assert [token(credentials) for _ in range(2)] == ["a", "b"]

@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from informers.transport.kubeconfig import KubeconfigSource
+from informers.transport.config.kubeconfig import KubeconfigSource
 
 
 def token(*, expires):

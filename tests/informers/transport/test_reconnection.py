@@ -19,8 +19,8 @@ from informers import (
     SharedInformerFactory,
     TlsError,
 )
-from informers.transport.config import InClusterSource
-from informers.transport.kubeconfig import KubeconfigSource
+from informers.transport.config.endpoint import InClusterSource
+from informers.transport.config.kubeconfig import KubeconfigSource
 from tests.support import objects
 from tests.support.waiting import TIMEOUT
 

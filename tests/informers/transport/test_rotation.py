@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from informers import Client, UnauthorizedError
-from informers.transport.kubeconfig import KubeconfigTextSource
+from informers.transport.config.kubeconfig import KubeconfigTextSource
 
 STORED = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "namespace": "ns", "uid": "u"}}
 REFUSED = {"kind": "Status", "status": "Failure", "code": 401, "reason": "Unauthorized", "message": "who are you"}
@@ -43,8 +43,8 @@ def named(seen: list[str]):
 @pytest.fixture
 def at_once(monkeypatch):
     """What is rotated is read again before every request, instead of once a minute."""
-    monkeypatch.setattr("informers.transport.config._RELOAD_SECONDS", 0.0)
-    monkeypatch.setattr("informers.transport.credentials._RELOAD_WAIT", 30.0)
+    monkeypatch.setattr("informers.transport.config.endpoint._RELOAD_SECONDS", 0.0)
+    monkeypatch.setattr("informers.transport.config.credentials._RELOAD_WAIT", 30.0)
 
 
 def test_a_token_file_is_read_again(serve_tls, kubeconfig, tmp_path, at_once):

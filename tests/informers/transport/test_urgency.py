@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from informers import Client, RequestTimeout
-from informers.transport.credentials import Credentials
+from informers.transport.config.credentials import Credentials
 from informers.transport.urgency import urgent
 from leaderelection import LeaseLock
 from leaderelection.core import Record
@@ -49,7 +49,7 @@ def test_idle_connections_are_not_used_after_they_were_dropped(serve, connect):
 
 
 def test_an_urgent_request_does_not_wait_for_a_credential_plugin(monkeypatch):
-    monkeypatch.setattr("informers.transport.credentials._RELOAD_WAIT", 2 * TIMEOUT)
+    monkeypatch.setattr("informers.transport.config.credentials._RELOAD_WAIT", 2 * TIMEOUT)
     finish = threading.Event()
 
     class Slow(Tokens):

@@ -12,7 +12,7 @@ import pytest
 from informers import Object, ObjectKey, yaml
 from informers.errors import BadRequestError, KindNotFoundError, NotFoundError, ServiceUnavailableError
 from pysedna.controller import Controller, Manager
-from pysedna.controller.loop.metrics import exposition
+from pysedna.controller.loop.reporting.metrics import exposition
 from pysedna.sedna.edge import Key, disconnections, layer
 from pysedna.sedna.edge.identity import AnyClient, Identity
 from pysedna.sedna.edge.layer import LEADER_LABEL, EdgeLayer, point_service

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from informers.objects.timestamps import rfc3339
-from pysedna.controller.loop.metrics import CollectorRegistry
+from pysedna.controller.loop.reporting.metrics import CollectorRegistry
 from pysedna.controller.manager.health import HealthServer
 from pysedna.sedna.status.snapshot import (
     Condition,

@@ -11,7 +11,7 @@ from pysedna.controller.children.requests.client import ChildClient
 from pysedna.controller.children.rules import plan
 from pysedna.controller.children.rules.plan import Write
 from pysedna.controller.children.rules.replacement import Replacement, replacement
-from pysedna.controller.loop.watches import Owns
+from pysedna.controller.loop.watching.watches import Owns
 
 
 class OtherRequests(NamedTuple):

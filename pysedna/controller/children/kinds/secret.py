@@ -25,7 +25,7 @@ from pysedna.controller.children.model.desired import Desired
 from pysedna.controller.children.model.result import Outcome
 from pysedna.controller.children.model.tracking import ChildId
 from pysedna.controller.children.rules import fields, plan
-from pysedna.controller.loop.watches import Owns
+from pysedna.controller.loop.watching.watches import Owns
 
 _RECREATED = (
     "{} was deleted and has been created again, so it has new values. A database may still expect the old ones. To "

@@ -12,7 +12,7 @@ from pysedna.controller.children.model.inherited import without_inherited
 from pysedna.controller.children.model.order import CRD
 from pysedna.controller.children.model.stateful_sets import STATEFUL_SET, templates
 from pysedna.controller.children.model.tracking import ChildId, Owner, without_tracking
-from pysedna.controller.loop.watches import Owns
+from pysedna.controller.loop.watching.watches import Owns
 
 type Address = tuple[str, str]  # a scope (usually a namespace) and a name, by which one object can refer to another
 _ANYWHERE, _NAMESPACES = "*", "/"

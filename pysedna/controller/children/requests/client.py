@@ -13,9 +13,9 @@ from pysedna.controller.children.rules.plan import Write
 from pysedna.controller.children.rules.retention import Stored
 from pysedna.controller.children.state.memory import Memory
 from pysedna.controller.helpers.ownership import write_checked
-from pysedna.controller.loop.caches import get_live
-from pysedna.controller.loop.guarded_backend import is_held
-from pysedna.controller.loop.own_versions import ABSENT
+from pysedna.controller.loop.client.guarded_backend import is_held
+from pysedna.controller.loop.watching.caches import get_live
+from pysedna.controller.loop.watching.own_versions import ABSENT
 
 _UNWATCHED_SECONDS = 10.0  # if a terminating child is not cached, we check at this interval whether the child is gone
 

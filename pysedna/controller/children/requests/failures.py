@@ -18,7 +18,7 @@ from typing import NamedTuple
 from pysedna.controller.children.model.failed_write import FailedWrite, Request
 from pysedna.controller.children.requests.owner import OwnerHandle
 from pysedna.controller.children.state.retries import Retries
-from pysedna.controller.loop.request_pool import Task
+from pysedna.controller.loop.client.request_pool import Task
 
 
 class _Pending(NamedTuple):

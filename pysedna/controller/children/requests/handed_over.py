@@ -13,7 +13,7 @@ from pysedna.controller.children.model import tracking
 from pysedna.controller.children.model.tracking import Relation
 from pysedna.controller.children.requests.client import ChildClient
 from pysedna.controller.children.rules.retention import Stored
-from pysedna.controller.loop.caches import get_live
+from pysedna.controller.loop.watching.caches import get_live
 
 
 def find_handed_over(client: ChildClient, kind: tuple[str, str]) -> list[Stored]:

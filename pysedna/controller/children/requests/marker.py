@@ -27,7 +27,7 @@ from pysedna.controller.children.rules import propagation
 from pysedna.controller.children.rules.propagation import MarkerState
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.helpers.ownership import owner_reference
-from pysedna.controller.loop.caches import get_live
+from pysedna.controller.loop.watching.caches import get_live
 
 KIND = GroupVersionKind("apps/v1", "ControllerRevision")
 PREFIX = "pysedna-deletion-marker-"

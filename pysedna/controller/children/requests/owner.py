@@ -16,7 +16,7 @@ from informers import Client, ConflictError, Json, NotFoundError, Object, Resour
 from pysedna.controller.children.state.engine import Engine
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.attempt import Attempt
-from pysedna.controller.loop.caches import get_live
+from pysedna.controller.loop.watching.caches import get_live
 
 _log = logging.getLogger(__name__)
 _CONFLICTS = 3  # `update` retries after this many conflicts, and raises if another conflict follows

@@ -23,7 +23,7 @@ from pysedna.controller.children.model.tracking import ChildId, Owner, Relation
 from pysedna.controller.children.rules import plan
 from pysedna.controller.children.rules.plan import Write
 from pysedna.controller.children.rules.retention import KEEP, KEEP_ANNOTATIONS, Retention, retention
-from pysedna.controller.loop.watches import Owns
+from pysedna.controller.loop.watching.watches import Owns
 
 WITH_CLAIMS, KEPT_FOR = "with-claims", "pysedna.io/kept-for"
 SECRET = ("", "Secret")

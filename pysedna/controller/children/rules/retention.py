@@ -13,7 +13,7 @@ from pysedna.controller.children.model.pause import is_paused
 from pysedna.controller.children.model.result import Outcome
 from pysedna.controller.children.model.tracking import ChildId, Owner, Relation
 from pysedna.controller.children.rules.obstacles import Obstacles
-from pysedna.controller.loop.watches import Owns
+from pysedna.controller.loop.watching.watches import Owns
 
 KEEP, _HELM_POLICY = KEEP_ANNOTATIONS = ("pysedna.io/keep", "helm.sh/resource-policy")
 _NAMESPACE = ("", "Namespace")

@@ -7,7 +7,7 @@ from informers import Object
 from pysedna.controller.children.model import tracking
 from pysedna.controller.children.model.tracking import Adopt, Owner
 from pysedna.controller.children.state.owned import OwnedKinds
-from pysedna.controller.loop.own_versions import OwnVersions
+from pysedna.controller.loop.watching.own_versions import OwnVersions
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,7 +22,7 @@ from pysedna.controller.children.model.pause import is_paused
 from pysedna.controller.children.model.readiness import Readiness, readiness
 from pysedna.controller.children.model.tracking import ChildId, Owner
 from pysedna.controller.children.rules.retention import keep_annotations
-from pysedna.controller.loop.watches import Owns
+from pysedna.controller.loop.watching.watches import Owns
 
 
 @dataclass(slots=True)

@@ -21,10 +21,10 @@ from pysedna.controller.children.model.order import CRD
 from pysedna.controller.children.model.pause import pause_changed
 from pysedna.controller.children.model.tracking import Owner
 from pysedna.controller.children.rules.retention import Retention, Stored, keep_changed
-from pysedna.controller.loop.caches import Cache
-from pysedna.controller.loop.own_versions import OwnVersions
-from pysedna.controller.loop.predicates import all_of, any_of
-from pysedna.controller.loop.watches import ALL_NAMESPACES, Owns, Watch
+from pysedna.controller.loop.watching.caches import Cache
+from pysedna.controller.loop.watching.own_versions import OwnVersions
+from pysedna.controller.loop.watching.predicates import all_of, any_of
+from pysedna.controller.loop.watching.watches import ALL_NAMESPACES, Owns, Watch
 
 _NAMESPACE = ("v1", "Namespace")
 _INDEX = "pysedna.io/by-owner"

@@ -16,7 +16,7 @@ from informers import InformersError, RequestError
 from pysedna.controller.children.model.failed_write import FailedWrite, Request
 from pysedna.controller.children.model.tracking import ChildId, Owner
 from pysedna.controller.errors import TemporaryError
-from pysedna.controller.loop.request_pool import RunAll, Task
+from pysedna.controller.loop.client.request_pool import RunAll, Task
 from workqueue import Clock
 
 FIRST_DELAY, LONGEST_DELAY = 1.0, 60.0

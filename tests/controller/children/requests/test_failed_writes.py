@@ -12,7 +12,7 @@ from pysedna.controller import Cancelled, Context, FailedWrite, TemporaryError
 from pysedna.controller.children.model.failed_write import Request
 from pysedna.controller.children.model.tracking import ChildId, Owner
 from pysedna.controller.children.state.retries import Retries
-from pysedna.controller.loop.request_pool import one_by_one
+from pysedna.controller.loop.client.request_pool import one_by_one
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, MAP, SECRET, App, Json, child, condition, naming
 from tests.controller.children.program import Programs

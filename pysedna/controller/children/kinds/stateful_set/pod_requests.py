@@ -18,7 +18,7 @@ from pysedna.controller.children.model.stateful_sets import (
 )
 from pysedna.controller.children.model.tracking import HELD_FOR
 from pysedna.controller.children.requests.client import ChildClient
-from pysedna.controller.loop.caches import get_live
+from pysedna.controller.loop.watching.caches import get_live
 
 _POD_OF_ANY_SET = "statefulset.kubernetes.io/pod-name"  # a label that the StatefulSet controller gives to each pod
 

@@ -18,7 +18,7 @@ from pysedna.controller.children.model.stateful_sets import (
 )
 from pysedna.controller.children.requests.client import ChildClient
 from pysedna.controller.children.rules import plan
-from pysedna.controller.loop.caches import get_live
+from pysedna.controller.loop.watching.caches import get_live
 
 
 class ReplacementRecords:

@@ -54,8 +54,8 @@ from pysedna.controller.children.rules.plan import Write
 from pysedna.controller.children.rules.replacement import Replacement
 from pysedna.controller.children.rules.retention import Retention, retention
 from pysedna.controller.errors import ControllerError, TemporaryError
-from pysedna.controller.loop.caches import get_live
-from pysedna.controller.loop.watches import Owns
+from pysedna.controller.loop.watching.caches import get_live
+from pysedna.controller.loop.watching.watches import Owns
 
 # Pods and claims are not watched, and some changes to them do not show in the status of their StatefulSet. So while we
 # wait for them, we poll at growing intervals.

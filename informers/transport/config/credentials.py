@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from informers.errors import ConfigError, InformersError
-from informers.transport.config import Endpoint, EndpointSource
+from informers.transport.config.endpoint import Endpoint, EndpointSource
 from informers.transport.urgency import is_urgent
 from workqueue.fork import after_fork
 

@@ -6,10 +6,10 @@ from functools import lru_cache
 
 from informers import Client, Kind, Object, ObjectKey, SharedInformer, SharedInformerFactory, kind_of
 from informers.objects import Namespaces
-from pysedna.controller.loop.caches import Cache
-from pysedna.controller.loop.predicates import owners
-from pysedna.controller.loop.references import NamedBy
-from pysedna.controller.loop.watches import Owns, Watch, every_object, to_all_keys
+from pysedna.controller.loop.watching.caches import Cache
+from pysedna.controller.loop.watching.predicates import owners
+from pysedna.controller.loop.watching.references import NamedBy
+from pysedna.controller.loop.watching.watches import Owns, Watch, every_object, to_all_keys
 
 
 class WatchedKinds:

@@ -13,7 +13,7 @@ from functools import partial
 
 from informers import InformerStopped, Object, ObjectKey, Timeout
 from informers.objects import is_numeric_version
-from pysedna.controller.loop.caches import Cache
+from pysedna.controller.loop.watching.caches import Cache
 from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)

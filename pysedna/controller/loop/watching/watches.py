@@ -11,8 +11,8 @@ from typing import Any, cast
 from informers import Event, EventType, FieldSelector, Kind, LabelSelector, Object, ObjectKey, Reason, kind_of
 from informers.objects import Fields, Labels, Namespaces, as_key, as_namespaces
 from informers.support import checked, expect
-from pysedna.controller.loop.predicates import Predicate
-from pysedna.controller.loop.references import NamedBy
+from pysedna.controller.loop.watching.predicates import Predicate
+from pysedna.controller.loop.watching.references import NamedBy
 from workqueue.arguments import not_coroutine
 
 ALL_NAMESPACES = ""  # as metav1.NamespaceAll

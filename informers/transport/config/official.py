@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 
 from informers.errors import ConfigError, InformersError
 from informers.redaction import describe_exception
-from informers.transport.config import Endpoint, header, make_endpoint, read_file
+from informers.transport.config.endpoint import Endpoint, header, make_endpoint, read_file
 from informers.transport.dialer import SOCKET_OPTIONS, Server
 from informers.transport.proxy import Proxy, environment_proxy, is_exempt
 from informers.transport.tls import Certificates

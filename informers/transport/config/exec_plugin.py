@@ -18,7 +18,7 @@ from typing import Any
 
 from informers.errors import ApiError, ConfigError, InformersError, TlsError, YAMLError
 from informers.objects.timestamps import unix_time
-from informers.transport.kubeconfig_schema import Cluster, ExecConfig, Section, decode
+from informers.transport.config.kubeconfig_schema import Cluster, ExecConfig, Section, decode
 
 LONGEST_RUN = 60.0
 """Seconds that a plugin may take; it may have to wait for the user to log in."""

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Protocol
 
 from informers.errors import ConfigError, InformersError, TlsError
+from informers.transport.config.impersonation import Impersonation
 from informers.transport.dialer import Server
-from informers.transport.impersonation import Impersonation
 from informers.transport.pool import Pool
 from informers.transport.proxy import environment_proxy
 from informers.transport.tls import Certificates

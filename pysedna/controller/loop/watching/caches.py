@@ -28,7 +28,7 @@ from informers.cache import FailureKind
 from informers.objects import Labels, as_namespace
 from informers.rest import check_key
 from pysedna.controller.loop.seen_secrets import SeenSecrets
-from pysedna.controller.loop.watches import CacheOptions
+from pysedna.controller.loop.watching.watches import CacheOptions
 
 if TYPE_CHECKING:
     from informers import Client, Resource

@@ -11,8 +11,8 @@ from cachetools import FIFOCache, TTLCache
 from informers import InformersError, ObjectKey
 from informers.support import describe_exception
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
-from pysedna.controller.loop import stacks
 from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.reporting import stacks
 from pysedna.controller.loop.result import ClusterPending, Decision, Ending
 from workqueue import Clock
 

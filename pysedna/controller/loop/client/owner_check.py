@@ -13,7 +13,7 @@ import msgspec
 
 from informers import ApiError, ForbiddenError, KindNotFoundError, NotFoundError, ObjectKey, ScopeError
 from informers.rest import Request
-from pysedna.controller.loop.caches import CachedReader
+from pysedna.controller.loop.watching.caches import CachedReader
 
 
 class _InMember(Protocol):

@@ -9,8 +9,8 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from pysedna.controller.loop import stacks
 from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.reporting import stacks
 
 _FIRST_SECONDS, _REMINDER_SECONDS = 60.0, 600.0
 

@@ -19,12 +19,12 @@ from pathlib import Path
 from typing import Any
 
 from informers.errors import ConfigError, InformersError, YAMLError
-from informers.transport.config import Endpoint, bearer, make_endpoint, read_file
+from informers.transport.config.endpoint import Endpoint, bearer, make_endpoint, read_file
+from informers.transport.config.exec_plugin import ExecPlugin, cluster_info
+from informers.transport.config.impersonation import Impersonation
+from informers.transport.config.kubeconfig_schema import Cluster, Config, Context, User, decode
+from informers.transport.config.oidc import OidcConfig, refresh_tokens
 from informers.transport.dialer import Server
-from informers.transport.exec_plugin import ExecPlugin, cluster_info
-from informers.transport.impersonation import Impersonation
-from informers.transport.kubeconfig_schema import Cluster, Config, Context, User, decode
-from informers.transport.oidc import OidcConfig, refresh_tokens
 from informers.transport.proxy import Proxy, environment_proxy
 from informers.transport.tls import Certificates
 from informers.transport.urls import Login, split_url

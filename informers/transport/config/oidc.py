@@ -11,9 +11,9 @@ from typing import Any
 from urllib.parse import quote_plus, urlencode, urlsplit, urlunsplit
 
 from informers.errors import ConfigError
+from informers.transport.config.kubeconfig_schema import Section
 from informers.transport.dialer import Server
 from informers.transport.exchange import Exchange
-from informers.transport.kubeconfig_schema import Section
 from informers.transport.pool import Pool
 from informers.transport.proxy import environment_proxy
 from informers.transport.tls import Certificates

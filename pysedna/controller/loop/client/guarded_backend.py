@@ -21,7 +21,7 @@ from informers import (
 from informers.objects import FieldCache
 from informers.rest import Backend, Command, ObjectDecoder, Request
 from pysedna.controller.errors import Cancelled
-from pysedna.controller.loop.caches import CachedReader
+from pysedna.controller.loop.watching.caches import CachedReader
 from workqueue import Clock
 
 # `FieldCache` keeps the decoded fields of objects. A small one suffices, because we discard each response right away.
