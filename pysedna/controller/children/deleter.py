@@ -48,7 +48,9 @@ class Deleter:
 
         order = retention.deletion_order(to_delete, defined)
         for number, wave in enumerate(order, start=1):
-            failed += self._failures.send({("delete", each.id): partial(delete, each) for each in wave}).values()
+            failed += self._failures.send_and_collect(
+                {("delete", each.id): partial(delete, each) for each in wave}
+            ).values()
             # A custom object may have a finalizer, and the controller that removes it may be one of our workloads. If
             # we deleted that workload now, the custom object would be stuck. So if any workload is still to be deleted,
             # wait until the custom objects are gone.

@@ -41,7 +41,7 @@ def test_any_number_of_refused_writes_wait_until_their_children_are_gone() -> No
 
     retries, children = Retries(FakeClock()), ids(16400)
     requests: list[Request] = [("create", each) for each in children]
-    retries.send(OWNER, dict.fromkeys(requests, refuse), one_by_one)
+    retries.send_unless_in_backoff(OWNER, dict.fromkeys(requests, refuse), one_by_one)
     assert all(retries.delay(OWNER, request) for request in requests)
     retries.retain(children[:1])
     assert [request for request in requests if retries.failed_write(OWNER, request)] == requests[:1]

@@ -44,8 +44,10 @@ class ChildClient:
         live = get_live(self.resource(STATEFUL_SET), child.id.key)
         return child._replace(obj=live) if live is not None and live.uid == child.obj.uid else child
 
-    def send(self, kind: GroupVersionKind, child: ChildId, write: Write, *, quietly: bool = False) -> Object | None:
-        """Send one write, and return the child as the server has stored it; None if the child is gone.
+    def send_checked(
+        self, kind: GroupVersionKind, child: ChildId, write: Write, *, quietly: bool = False
+    ) -> Object | None:
+        """Check that the owner still allows a write, and send it. Return the stored child, or None if it is gone.
 
         :param quietly: if the write is an apply, drop its watch event so that the event triggers no reconcile
         """
@@ -83,7 +85,7 @@ class ChildClient:
             if current is None or current.uid != child.uid:
                 return None
             planned = decide(current)
-            return current if planned is None else self.send(kind, ChildId.of(child), planned)
+            return current if planned is None else self.send_checked(kind, ChildId.of(child), planned)
 
         kind = GroupVersionKind(child.api_version, child.kind)
         return write_checked(self.resource(kind), child.key, child, write)

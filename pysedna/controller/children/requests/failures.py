@@ -1,6 +1,6 @@
 """`WriteFailures`: the single place that handles failed writes of children.
 
-Every write and every deletion of a child is sent through `WriteFailures.send`. If one write fails, the other writes are
+Every write and every deletion of a child is sent through `WriteFailures`. If one write fails, the other writes are
 still sent. The failure is collected, and the failed write gets a backoff of its own, see `retries`.
 
 If the reconcile function has called `Context.apply_children` with ``check=False``, it receives the failures as values.
@@ -45,9 +45,9 @@ class WriteFailures:
         """For each failed write, the seconds until the write is due again."""
         return [each.delay for each in self._pending.values()]
 
-    def send(self, writes: Mapping[Request, Task]) -> dict[Request, FailedWrite]:
+    def send_and_collect(self, writes: Mapping[Request, Task]) -> dict[Request, FailedWrite]:
         """Send independent writes, skipping any that are in backoff. Return the writes that failed or were skipped."""
-        errors = self._retries.send(owner := self._owner.latest, writes, self._owner.attempt.run_all)
+        errors = self._retries.send_unless_in_backoff(owner := self._owner.latest, writes, self._owner.attempt.run_all)
         failed = {request: write for request in writes if (write := self._retries.failed_write(owner, request))}
         for request, write in failed.items():
             self._pending[request] = _Pending(write, self._retries.delay(owner, request), errors.get(request))

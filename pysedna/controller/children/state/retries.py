@@ -44,7 +44,9 @@ class Retries:
         self._clock = clock
         self._failures: dict[Request, _Failure] = {}
 
-    def send(self, owner: Owner, writes: Mapping[Request, Task], run_all: RunAll) -> dict[Request, Exception]:
+    def send_unless_in_backoff(
+        self, owner: Owner, writes: Mapping[Request, Task], run_all: RunAll
+    ) -> dict[Request, Exception]:
         """Send the writes that are not in backoff, and return their errors.
 
         The backoffs of all writes that fail in one call start at the same time, so that they can be retried together.

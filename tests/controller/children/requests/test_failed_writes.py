@@ -52,18 +52,18 @@ def test_the_delay_doubles_up_to_a_minute_and_no_write_is_sent_meanwhile() -> No
     clock = FakeClock()
     retries, delays = Retries(clock), []
     for _ in range(8):
-        assert retries.send(owner(), {A: failing()}, one_by_one)
-        assert not retries.send(owner(), {A: failing()}, one_by_one)
+        assert retries.send_unless_in_backoff(owner(), {A: failing()}, one_by_one)
+        assert not retries.send_unless_in_backoff(owner(), {A: failing()}, one_by_one)
         delays.append(retries.delay(owner(), A))
         clock.advance(delays[-1])
     assert delays == [1, 2, 4, 8, 16, 32, 60, 60]
-    retries.send(owner(), {A: lambda: None}, one_by_one)
+    retries.send_unless_in_backoff(owner(), {A: lambda: None}, one_by_one)
     assert retries.failed_write(owner(), A) is None
 
 
 def test_neither_another_child_nor_a_new_spec_has_to_wait() -> None:
     retries = Retries(FakeClock())
-    retries.send(owner(), {A: failing()}, one_by_one)
+    retries.send_unless_in_backoff(owner(), {A: failing()}, one_by_one)
     assert (retries.delay(owner(), A), retries.delay(owner(), B), retries.delay(owner(2), A)) == (1, 0, 0)
 
 
@@ -77,7 +77,7 @@ def test_the_error_changes_only_when_its_message_changes(second: str, kept: bool
     retries = Retries(clock)
     seen: list[Any] = []
     for message in ("denied (request 1)", second):
-        retries.send(owner(), {A: failing(message)}, one_by_one)
+        retries.send_unless_in_backoff(owner(), {A: failing(message)}, one_by_one)
         seen.append(retries.failed_write(owner(), A))
         clock.advance(1)
     assert (seen[1].error is seen[0].error, seen[0].persistent, seen[1].persistent) == (kept, False, True)
@@ -93,7 +93,7 @@ def test_after_a_timeout_the_remaining_writes_are_postponed_and_then_sent_first(
         raise RequestTimeout("no answer")
 
     for _ in range(2):
-        retries.send(owner(), {A: lambda: hang(A), B: lambda: hang(B)}, one_by_one)
+        retries.send_unless_in_backoff(owner(), {A: lambda: hang(A), B: lambda: hang(B)}, one_by_one)
         failed_write = retries.failed_write(owner(), B)
         assert isinstance(failed_write, FailedWrite)
         assert failed_write.persistent
@@ -148,7 +148,7 @@ def test_a_slow_rejection_does_not_postpone_the_other_writes() -> None:
         clock.advance(5)
         raise ForbiddenError("denied by a webhook")
 
-    Retries(clock).send(owner(), {A: reject_slowly, B: lambda: sent.append(B)}, one_by_one)
+    Retries(clock).send_unless_in_backoff(owner(), {A: reject_slowly, B: lambda: sent.append(B)}, one_by_one)
     assert sent == [B]
 
 

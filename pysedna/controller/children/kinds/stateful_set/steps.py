@@ -158,7 +158,7 @@ class StatefulSetRules(KindRules):
             revision = ChildId(REVISION.group, REVISION.kind, replacing.revision_key(stored.key))
             saving = replacing.saving(self._owner.latest, child, stored, new)
             self._records.record(stored.key, is_replaced=True)
-            self._client.send(REVISION, revision, saving)
+            self._client.send_checked(REVISION, revision, saving)
         for pod in self._pod_requests.select(stored.key, LabelSelector.from_dict(old["spec"]["selector"])):
             self._client.change(pod, partial(pods.hold, self._owner.latest, stored))
 
@@ -235,7 +235,7 @@ class StatefulSetRules(KindRules):
         selector = LabelSelector.from_dict(stored.to_dict()["spec"]["selector"])
         obstacle = replacing.obstacle(child, stored, new_spec, self._pod_requests.select(stored.key, selector))
         if not obstacle and (write := replacing.retain_claims(self._owner.engine.name, stored)):
-            stored = self._client.send(child.kind, child.id, write) or stored
+            stored = self._client.send_checked(child.kind, child.id, write) or stored
             obstacle = replacing.NOT_OBSERVED
         if obstacle:
             self._claim_requests.enforce_retain(child, stored)
