@@ -17,8 +17,10 @@ The modules, from the highest level to the lowest:
 - The module `judge` compares a run with its reference, using the data that the modules `states` and `survey` collect
   after each step. The module `history` decides which differences are harmless because the differing field only records
   a past event.
-- The module `simulation` plays one run. The module `process` holds the controllers of that run, and the modules `world`
-  and `worlds` hold the run's clusters. The module `outside` intercepts calls to outside systems, and the module
-  `logged` intercepts logged exceptions.
+- The module `simulation` plays the steps of one run. After each step, `runner` lets everything converge, `disturbances`
+  damages objects, and `violations` checks the result. The module `writes` injects faults into writes, and `trace`
+  records what happens.
+- The module `process` holds the controllers of a run, and the modules `world` and `worlds` hold its clusters. The
+  module `outside` intercepts calls to outside systems, and the module `logged` intercepts logged exceptions.
 - The modules `scenario` and `coverage` define the data types.
 """

@@ -116,44 +116,53 @@ class Explorer:
             # does. Add such fields to `search.records`, which is the set of fields that later comparisons ignore.
             start, _, deleted = run.step_records[:3]
             history.without_records(start, deleted, search.records, earlier=start)
-        for error in () if run.step_records[1].errors else run.step_records[-1].errors:
-            text = f"a spec that was accepted at first fails with {describe_exception(error)}"
-            if not case.is_ordinary:
-                self._warn(run, text)
-            # The controller accepted the original spec in the first step, but rejects the same spec in the last step.
-            # That can be legitimate: an edit in between may have enlarged a volume, which cannot shrink. It is a bug if
-            # the only cause is that time has passed. To find out, replay the scenario without the idle time.
-            elif not search.play(replace(case.scenario, idles=False)).step_records[-1].errors:
-                raise report(run, Problem(len(case.equivalents), f"{text}, but only if time passes between the steps"))
+        self._check_still_accepted(case, run)
         for step, obj in enumerate(case.equivalents, start=1):
             step_record = run.step_records[step]
             if obj is None or step_record.errors or (created := self._create_directly(obj)) is None:
                 continue
-            for pod, unschedulable in step_record.blocking.items():
-                if unschedulable:
-                    raise report(run, Problem(step, _BLOCKED_ROLLBACK.format(pod)), _BLOCKED_ROLLBACK_ADVICE)
-                # The pod blocks the StatefulSet's rollout for a reason other than scheduling, such as a wrong image.
-                # Only issue a warning, because nearly every controller that creates a StatefulSet has this problem.
-                search.warnings.setdefault("rollback", f"{_BLOCKED_ROLLBACK.format(pod)} {_BLOCKED_ROLLBACK_ADVICE}")
-                return reference
-            optional = set(step_record.kept)
-            # The last step returns to the original spec. A Job or pod that ran to completion for that spec in the first
-            # step need not run a second time, so it may be missing from the state.
-            if case.scenario.name != "life" and obj == case.equivalents[-1]:
-                optional |= {name for name in run.step_records[1].kept if name.startswith(("Job/", "Pod/"))}
-            if difference(created.run.step_records[1], step_record, optional):
-                search.calibrate(created)
-                expected, earlier = (
-                    created.run.step_records[1],
-                    run.step_records[1 if case.scenario.name == "life" else step - 1],
-                )
-                state = history.without_records(expected, step_record, search.records, earlier)
-                if lines := difference(expected, replace(step_record, state=state), optional):
-                    text = "the state depends on the history (- if this spec is created at once, + in this run):"
-                    raise report(run, Problem(step, "\n".join([text, *lines])))
+            if step_record.blocking:
+                self._report_blocked_rollback(run, step)
+                break
+            self._compare(case, run, step, created)
             if stale := stale_pod(step_record, run.step_records[1]):
                 raise report(run, Problem(step, stale), 'If it reloads the files, pass skip=["stale-config"].')
         return reference
+
+    def _check_still_accepted(self, case: Case, run: ScenarioRun) -> None:
+        """Report a spec that the controller accepts in the first step, but rejects in the last step."""
+        for error in () if run.step_records[1].errors else run.step_records[-1].errors:
+            text = f"a spec that was accepted at first fails with {describe_exception(error)}"
+            if not case.is_ordinary:
+                self._warn(run, text)
+            # That can be legitimate: an edit in between may have enlarged a volume, which cannot shrink. It is a bug if
+            # the only cause is that time has passed. To find out, replay the scenario without the idle time.
+            elif not self._search.play(replace(case.scenario, idles=False)).step_records[-1].errors:
+                raise report(run, Problem(len(case.equivalents), f"{text}, but only if time passes between the steps"))
+
+    def _report_blocked_rollback(self, run: ScenarioRun, step: int) -> None:
+        pod, unschedulable = next(iter(run.step_records[step].blocking.items()))
+        if unschedulable:
+            raise report(run, Problem(step, _BLOCKED_ROLLBACK.format(pod)), _BLOCKED_ROLLBACK_ADVICE)
+        # The pod blocks the StatefulSet's rollout for a reason other than scheduling, such as a wrong image. Only issue
+        # a warning, because nearly every controller that creates a StatefulSet has this problem.
+        self._search.warnings.setdefault("rollback", f"{_BLOCKED_ROLLBACK.format(pod)} {_BLOCKED_ROLLBACK_ADVICE}")
+
+    def _compare(self, case: Case, run: ScenarioRun, step: int, created: Reference) -> None:
+        """Fail if the state after a step differs from that in `created`, which has created the same spec at once."""
+        step_record, is_life = run.step_records[step], case.scenario.name == "life"
+        optional = set(step_record.kept)
+        # The last step returns to the original spec. A Job or pod that ran to completion for that spec in the first
+        # step need not run a second time, so it may be missing from the state.
+        if not is_life and case.equivalents[step - 1] == case.equivalents[-1]:
+            optional |= {name for name in run.step_records[1].kept if name.startswith(("Job/", "Pod/"))}
+        if difference(created.run.step_records[1], step_record, optional):
+            self._search.calibrate(created)
+            expected, earlier = created.run.step_records[1], run.step_records[1 if is_life else step - 1]
+            state = history.without_records(expected, step_record, self._search.records, earlier)
+            if lines := difference(expected, replace(step_record, state=state), optional):
+                text = "the state depends on the history (- if this spec is created at once, + in this run):"
+                raise report(run, Problem(step, "\n".join([text, *lines])))
 
     def _edit(self, base: Json, field: edits.EditedField) -> Iterator[Case]:
         search, coverage, name = self._search, self._search.coverage, field.name

@@ -52,7 +52,7 @@ def problem_of(
             return None
         if step_record.state is None or expected.state is None:
             continue
-        # In this step, an owner was deleted with the Orphan policy. The module `simulation` has already checked that
+        # In this step, an owner was deleted with the Orphan policy. The module `violations` has already checked that
         # its children still exist, so only check that the owner is gone.
         if step_record.is_orphaned:
             stuck = _terminating(step_record) - _terminating(expected)
