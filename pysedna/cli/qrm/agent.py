@@ -3,11 +3,8 @@
 `pysedna qrm explain` shows the order in which pods would be killed, and `pysedna qrm --demo` runs a demonstration.
 """
 
-import signal
 import socket
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -23,7 +20,6 @@ from pysedna.cli.common import (
     one_line_errors,
     require_linux,
     set_up_logging,
-    stop_signal,
 )
 from pysedna.cli.config_file import config_option
 from pysedna.cli.manager_options import SUBDOMAIN
@@ -150,24 +146,7 @@ _evict_below_option = click.option(
 @http_option("127.0.0.1:8080")
 @log_level_option
 @click.pass_context
-def command(
-    click_context: click.Context,
-    demo: bool,
-    kubeconfig: str | None,
-    context: str | None,
-    node_name: str | None,
-    pods_file: str | None,
-    ceilings: Ceilings,
-    enable_oom_priority: bool,
-    backend: str | None,
-    map_path: str,
-    daemon_set: ObjectKey | None,
-    evict_below: int | None,
-    plugin_dir: str | None,
-    state_dir: str,
-    http: str,
-    log_level: str,
-) -> None:
+def command(click_context: click.Context, /, demo: bool, node_name: str | None, log_level: str, **values: Any) -> None:
     """Have the kernel kill the least important pods first.
 
     Run this agent on each node. It runs until SIGTERM or Ctrl-C. An annotation gives a pod its priority: see
@@ -179,74 +158,12 @@ def command(
         return
     if demo:
         click_context.exit(_run_demo())
-    if evict_below and (pods_file or not enable_oom_priority):
-        raise click.UsageError("--evict-below cannot be used with --pods or --enable-oom-priority=false")
-    if daemon_set and pods_file:
-        raise click.UsageError("--daemonset needs the API server, and cannot be used with --pods")
+
+    from pysedna.cli.qrm.run import AgentOptions, run
+
+    options = AgentOptions(node_name=node_name or _host_name(), **values)
     set_up_logging(log_level)
-
-    from informers.metrics import PrometheusEventMetrics
-    from informers.record import EventBroadcaster
-    from pysedna.controller.loop.reporting.metrics import CollectorRegistry
-    from pysedna.controller.manager.health import Check, HealthServer
-    from qrm.eviction.manager import EvictionManager
-    from qrm.eviction.memory import MemoryMeter
-    from qrm.metrics import AgentMetrics, EvictionMetrics
-    from qrm.node import Node, NodeConfig, cgroup_hierarchies
-    from qrm.pod_sources import ApiPods, FilePods, PodSource
-    from qrm.realtime import RealtimeBudget, enter_realtime, normal_priority
-    from qrm.uninstall import has_successor
-
-    config = NodeConfig(
-        enabled=enable_oom_priority,
-        backend=backend or "",
-        map_path=map_path,
-        plugin_dir=Path(plugin_dir) if plugin_dir else None,
-        state_dir=Path(state_dir),
-        ceilings=ceilings,
-    )
-    registry = CollectorRegistry()
-    delays, budget = enter_realtime(), RealtimeBudget()
-    with ExitStack() as stack, one_line_errors():
-        wait = stack.enter_context(stop_signal())
-        pods: PodSource
-        checks: dict[str, Check] = {"realtime": lambda: budget.problem() or delays}
-        record: Callable[..., None]
-        if pods_file:
-            pods, record = FilePods(pods_file, ceilings), lambda *event: None
-        else:
-            client = stack.enter_context(connect(kubeconfig, context))
-            node_name = node_name or _host_name()
-            events = EventBroadcaster(client, host=node_name, on_result=PrometheusEventMetrics(registry))
-            events.start()
-            stack.callback(events.stop, 2.0)
-            pods = ApiPods(client, node_name, ceilings)
-            record = events.recorder("pysedna-qrm").event
-            meter = MemoryMeter(cgroup_hierarchies().memory)
-            evictions = EvictionManager(client, pods, meter, record, evict_below=evict_below)
-            EvictionMetrics(registry, evictions.counts)
-            checks["evictions"] = evictions.check
-            evictions.start()
-            stack.callback(evictions.stop)
-        node = Node(config, pods, record)
-        AgentMetrics(registry, node.agent.status)
-        if http:
-            alive: dict[str, Check] = {"sync": node.agent.check_alive}
-            health = HealthServer(http, {"healthz": alive, "readyz": {**node.checks(), **checks}}, registry)
-            # The agent runs with real-time priority, and new threads inherit that priority. Start the HTTP server with
-            # normal priority, so that a flood of requests cannot take CPU time away from the pods.
-            with normal_priority():
-                health.start()
-            stack.callback(health.stop)
-            click.echo(f"health checks and metrics on http://{health.address}")
-        budget.start()
-        stack.callback(budget.stop)
-        undo = stack.enter_context(ExitStack())  # runs after `node.stop`, when nothing can be pinned any more
-        stack.callback(node.stop)
-        node.start()
-        # Ctrl-C ends a trial, which must leave nothing behind. SIGTERM is usually followed by a restart.
-        if wait() is signal.SIGINT or (daemon_set and not has_successor(client, daemon_set)):
-            undo.callback(node.uninstall)
+    run(options)
 
 
 def _reject_options_before(subcommand: str, context: click.Context) -> None:
