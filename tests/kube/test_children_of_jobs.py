@@ -19,8 +19,8 @@ from pysedna.controller import Cancelled
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge.stages import put
 from pysedna.sedna.jobs import JobOptions, add_job_controller
-from pysedna.sedna.jobs.children.download_pods import is_download_pod
-from pysedna.sedna.jobs.children.downloader import Downloader
+from pysedna.sedna.jobs.children.downloads.containers import Downloader
+from pysedna.sedna.jobs.children.downloads.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import references, resolve

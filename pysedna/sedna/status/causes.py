@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from informers.objects import CRASH_LOOP, unix_time
 from pysedna.sedna.api.common import CRASHING
 from pysedna.sedna.jobs.children.problems import NORMAL
-from pysedna.sedna.jobs.reconcile.verdicts import cause
+from pysedna.sedna.jobs.reconcile.readiness import cause
 from pysedna.sedna.status.rejections import shared_causes
 from pysedna.sedna.status.snapshot import ENDED, TERMINATING, Condition, Finding, Job, Node, WorkerPod
 

@@ -21,7 +21,7 @@ from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.edge.disconnections import disconnected_nodes
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.download_pods import is_download_pod
+from pysedna.sedna.jobs.children.downloads.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
     clock_lag,
@@ -39,8 +39,8 @@ from pysedna.sedna.jobs.learning.lifecycle import WAITS
 from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.jobs.reconcile.conditions import SUSPENDED
 from pysedna.sedna.jobs.reconcile.crashes import repeated_crash
+from pysedna.sedna.jobs.reconcile.readiness import RUNS
 from pysedna.sedna.jobs.reconcile.service_status import STILL_SERVES
-from pysedna.sedna.jobs.reconcile.verdicts import RUNS
 from pysedna.sedna.status.snapshot import (
     ENDED,
     TERMINATING,

@@ -19,7 +19,7 @@ from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge import stages
 from pysedna.sedna.jobs import KeepsRunning, RunsToCompletion
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.download_pods import is_download_pod
+from pysedna.sedna.jobs.children.downloads.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.pod_state import may_run
 from pysedna.testing import FakeClient, assert_converges
 from tests.sedna.jobs import make, world

@@ -12,7 +12,7 @@ from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import workloads_of
 from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING, workers
 from pysedna.sedna.jobs.reconcile import conditions as c
-from pysedna.sedna.jobs.reconcile import job_status
+from pysedna.sedna.jobs.reconcile.job_progress import Progress
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from tests.sedna.jobs import make
 
@@ -42,7 +42,7 @@ def status(job: Any, pods: list[Any], *, problem: Problem | None, now: str) -> A
 def finishes(job: Any, pods: list[Any]) -> bool:
     observed = Observed({POD: {pod.name: pod for pod in pods}})
     workloads = workloads_of(job, workers(job, JobOptions()), POD)
-    progress = job_status.Progress(JobSnapshot(job, workloads, ResolvedReferences(), observed, NOW))
+    progress = Progress(JobSnapshot(job, workloads, ResolvedReferences(), observed, NOW))
     return progress.complete or progress.failure is not None
 
 

@@ -21,8 +21,8 @@ from informers.errors import ConflictError, InvalidError, RequestTimeout, Servic
 from pysedna.sedna.jobs import KeepsRunning, RunsToCompletion, add_job_controller
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import read_job
-from pysedna.sedna.jobs.reconcile import controller, sites, successes
-from pysedna.sedna.jobs.reconcile.successes import Success
+from pysedna.sedna.jobs.reconcile import controller, site_records, succeeded_workers
+from pysedna.sedna.jobs.reconcile.succeeded_workers import Success
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.kinds import JOB_KINDS
@@ -54,7 +54,7 @@ class Machine(RuleBasedStateMachine):
         self.foreign: dict[tuple[Any, str], Any] = {}
         wall_clock = SimpleNamespace(time=lambda: 2e9 + sum(manager.clock.now() for manager in self.managers))
         self._patches = ExitStack()
-        for module in (controller, sites):  # both compare the time with times that an earlier manager has stored
+        for module in (controller, site_records):  # both compare the time with times that an earlier manager has stored
             self._patches.enter_context(mock.patch.object(module, "time", wall_clock))
 
     def begin(self, kinds: Any) -> None:
@@ -333,8 +333,8 @@ class CompletingMachine(Machine):
         digest = workloads[0].spec_hash
         live = {self.worker_of(pod): pod for pod in pods if pod["status"].get("phase") != "Failed"}
         current = {key for key, pod in live.items() if pod["metadata"]["labels"][prefix + "spec-hash"] == digest}
-        text = successes.text_of(job["status"]["conditions"])
-        recorded = successes.decode(text).successes if text else set()
+        text = succeeded_workers.text_of(job["status"]["conditions"])
+        recorded = succeeded_workers.decode(text).successes if text else set()
         wanted = {key: each for key, each in wanted.items() if key in live or Success.of(each) not in recorded}
         blocked = self.kind(name) == world.FL and len(workloads) == 1
         if blocked or not all(map(self.has_models, workloads)) or self.is_taken_for_an_old_worker("copy", name, uid):

@@ -16,7 +16,7 @@ from typing import Any
 
 from pysedna.sedna.edge.learning import hot_update_directory
 from pysedna.sedna.edge.locations import HostPaths
-from pysedna.sedna.jobs.children.downloader import CACHE_VOLUME, without_cache
+from pysedna.sedna.jobs.children.downloads.containers import CACHE_VOLUME, without_cache
 from pysedna.sedna.jobs.children.fields import mappings_in
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import ACCOUNT_FORBIDDEN, HOST_PATH_FORBIDDEN, PORT_CLASH, Problem

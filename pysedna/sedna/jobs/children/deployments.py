@@ -14,7 +14,7 @@ from informers import Object
 from pysedna.controller import readiness
 from pysedna.sedna.api import HorizontalPodAutoscaling
 from pysedna.sedna.jobs.children import labels, names, problems
-from pysedna.sedna.jobs.children.downloader import uses_node_cache
+from pysedna.sedna.jobs.children.downloads.containers import uses_node_cache
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.problems import Problem

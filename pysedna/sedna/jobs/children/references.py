@@ -17,7 +17,7 @@ from pysedna.sedna.api import Dataset, Model
 from pysedna.sedna.api.common import DATASET, MODEL, Base
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children import problems
-from pysedna.sedna.jobs.children.downloader import Downloader
+from pysedna.sedna.jobs.children.downloads.containers import Downloader
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import (

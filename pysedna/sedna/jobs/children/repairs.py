@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pysedna.sedna.edge.locations import HostPaths
-from pysedna.sedna.jobs.children.downloads import with_resources_of
+from pysedna.sedna.jobs.children.downloads.resources import with_resources_of
 from pysedna.sedna.jobs.children.environment import literal
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 

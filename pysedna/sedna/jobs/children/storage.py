@@ -23,7 +23,7 @@ from urllib.parse import SplitResult, quote, urlsplit
 from informers.support import redact_url
 from pysedna.sedna.downloader import TOKEN, URL_SYNTAX, parse_hub_url
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
-from pysedna.sedna.jobs.children.downloader import DOWNLOAD_VOLUME, DOWNLOADS, Download, Downloader
+from pysedna.sedna.jobs.children.downloads.containers import DOWNLOAD_VOLUME, DOWNLOADS, Download, Downloader
 from pysedna.sedna.jobs.children.environment import Variable, secret_variable, variables
 from pysedna.sedna.jobs.children.problems import (
     CREDENTIAL_CLASH,

@@ -15,7 +15,7 @@ from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.checks import PortUser, check_ports
 from pysedna.sedna.jobs.children.deployments import autoscaler, check_autoscaling, deployment
-from pysedna.sedna.jobs.children.downloader import CacheUser
+from pysedna.sedna.jobs.children.downloads.containers import CacheUser
 from pysedna.sedna.jobs.children.environment import variables
 from pysedna.sedna.jobs.children.exclusive import holds_exclusively
 from pysedna.sedna.jobs.children.job import Job, limits_of

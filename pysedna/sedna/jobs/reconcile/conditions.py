@@ -5,7 +5,7 @@ condition types that it owns. As in upstream Sedna, a condition has two timestam
 lastTransitionTime. Neither timestamp is updated if the condition is unchanged. This avoids needless status writes, each
 of which would wake all watchers of the job.
 
-The conditions Ready, Stalled, Crashing and FieldsIgnored summarize the status (see `verdicts`). They come first,
+The conditions Ready, Stalled, Crashing and FieldsIgnored summarize the status (see `readiness`). They come first,
 because Sedna's programs and `kubectl get` read the state of a job from its last condition. While a job is not ready,
 the lastTransitionTime of Ready says since when the current cause has lasted.
 """
@@ -22,7 +22,7 @@ from pysedna import controller
 from pysedna.controller import Context, EventRecorder, rfc3339
 from pysedna.sedna.api.common import CRASHING, FIELDS_IGNORED, READY, STALLED, SUMMARY, is_summary, without_summary
 from pysedna.sedna.jobs.children.problems import NORMAL, Problem
-from pysedna.sedna.jobs.reconcile.verdicts import Verdict, cause
+from pysedna.sedna.jobs.reconcile.readiness import Verdict, cause
 
 PENDING = "Pending"
 RUNNING = "Running"

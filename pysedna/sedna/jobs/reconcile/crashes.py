@@ -10,11 +10,11 @@ from typing import Any, NamedTuple
 
 from informers import Object
 from informers.objects import CRASH_LOOP, container_statuses, failure_message, unix_time
-from pysedna.sedna.jobs.children.downloader import runs_downloader
+from pysedna.sedna.jobs.children.downloads.containers import runs_downloader
 from pysedna.sedna.jobs.children.pod_state import CRASHES, clock_lag, has_crashed, is_active
 from pysedna.sedna.jobs.children.problems import RETRYING, Problem, combine
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
-from pysedna.sedna.jobs.reconcile.verdicts import Verdict
+from pysedna.sedna.jobs.reconcile.readiness import Verdict
 
 STABLE_SECONDS = 600.0  # a kubelet resets its backoff after a run of this length
 RECHECK_SECONDS = 60.0

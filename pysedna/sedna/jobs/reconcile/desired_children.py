@@ -14,13 +14,13 @@ from typing import Any
 from informers import GroupVersionKind, Object
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from pysedna.sedna.jobs.children import deployments, labels
-from pysedna.sedna.jobs.children.downloader import has_other_commit
+from pysedna.sedna.jobs.children.downloads.results import has_other_commit
 from pysedna.sedna.jobs.children.exclusive import lacks_room
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import PodState, is_active, may_run, pod_state
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.workload import Children, Workload
-from pysedna.sedna.jobs.reconcile import holds
+from pysedna.sedna.jobs.reconcile import deployment_holds
 from pysedna.sedna.jobs.reconcile.observed import Observed, name_taken
 from pysedna.sedna.jobs.reconcile.renumbering import running_at_other_positions
 
@@ -76,7 +76,7 @@ def deployments_of(workloads: Sequence[Workload], planned: ByName, observed: Obs
             desired[workload.name] = manifest
         # A new template and its hold must be written together, or the Deployment would create a pod in between.
         if desired.get(workload.name, found) is not found:
-            desired[workload.name] = holds.adjusted(desired[workload.name], workload, observed, job)
+            desired[workload.name] = deployment_holds.adjusted(desired[workload.name], workload, observed, job)
     return desired
 
 

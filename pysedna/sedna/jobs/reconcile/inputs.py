@@ -26,7 +26,7 @@ from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.api.workloads import DownloadedModel, RunInput, RunInputs
 from pysedna.sedna.downloader import parse_hub_url
 from pysedna.sedna.jobs.children import deployments, labels
-from pysedna.sedna.jobs.children.downloader import downloaded_commits
+from pysedna.sedna.jobs.children.downloads.results import downloaded_commits
 from pysedna.sedna.jobs.children.inherited_models import changed_models
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pinning import pinned_node, with_outage_tolerations

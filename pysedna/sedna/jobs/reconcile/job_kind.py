@@ -9,7 +9,7 @@ from informers.redaction import redact
 from informers.support import checked
 from pysedna.sedna.api.common import API_VERSION, Base
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
-from pysedna.sedna.jobs.children.downloader import DOWNLOADER_IMAGE
+from pysedna.sedna.jobs.children.downloads.containers import DOWNLOADER_IMAGE
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
 from pysedna.sedna.jobs.children.worker import Worker, check_workers

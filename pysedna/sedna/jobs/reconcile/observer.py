@@ -11,8 +11,8 @@ from pysedna.controller import Context, EventRecorder
 from pysedna.sedna.api.common import Base
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.checks import check_access
-from pysedna.sedna.jobs.children.download_pods import is_download_pod
-from pysedna.sedna.jobs.children.downloader import Downloader
+from pysedna.sedna.jobs.children.downloads.containers import Downloader
+from pysedna.sedna.jobs.children.downloads.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.pod_state import is_unaccepted, may_run
 from pysedna.sedna.jobs.children.problems import Problem
@@ -25,7 +25,7 @@ from pysedna.sedna.jobs.reconcile.inputs import with_inputs
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.memory import JobMemory
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, is_for
-from pysedna.sedna.jobs.reconcile.sites import Sites, earlier_secrets
+from pysedna.sedna.jobs.reconcile.site_records import Sites, earlier_secrets
 from pysedna.sedna.jobs.reconcile.watches import ByJob
 from workqueue import Clock
 

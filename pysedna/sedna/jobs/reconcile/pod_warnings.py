@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from informers import InformersError, Object, ObjectKey
 from pysedna.controller import Context, Manager
-from pysedna.sedna.jobs.children.download_pods import has_not_begun
+from pysedna.sedna.jobs.children.downloads.download_pods import has_not_begun
 from pysedna.sedna.jobs.children.problems import Problem
 
 EVENT = ("v1", "Event")

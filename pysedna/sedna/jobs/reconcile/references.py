@@ -18,7 +18,7 @@ from pysedna.sedna.jobs.children.references import resolve, storage_of
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, StatusEvent, find, update_status
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
-from pysedna.sedna.jobs.reconcile.verdicts import Verdict
+from pysedna.sedna.jobs.reconcile.readiness import Verdict
 
 
 @dataclass(frozen=True, slots=True)

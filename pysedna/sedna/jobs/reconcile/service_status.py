@@ -24,7 +24,6 @@ from pysedna.sedna.jobs.children.pod_state import (
 )
 from pysedna.sedna.jobs.children.problems import SCALED_TO_ZERO, Problem, combine
 from pysedna.sedna.jobs.children.workload import Workload
-from pysedna.sedna.jobs.reconcile import verdicts
 from pysedna.sedna.jobs.reconcile.conditions import (
     FAILED,
     PENDING,
@@ -40,6 +39,7 @@ from pysedna.sedna.jobs.reconcile.conditions import (
 from pysedna.sedna.jobs.reconcile.crashes import crashes_of
 from pysedna.sedna.jobs.reconcile.inputs import downloaded_models
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
+from pysedna.sedna.jobs.reconcile.readiness import of_workers
 
 STILL_SERVES = "worker still serves"  # in the condition Running of a service whose edit has not been applied
 
@@ -79,7 +79,7 @@ def status(snapshot: JobSnapshot, problem: Problem | None) -> StatusChange:
     conditions, failures = report(conditions, FAILED, combine(blockers), now=now)
     events += [StatusEvent("Warning", "workerFailed", failure.message) for failure in failures]
     shown = combine([problem, *blockers]) or waiting
-    verdict = replace(verdicts.of_workers(shown, are_running=waiting is None), crashes=crashes_of(snapshot))
+    verdict = replace(of_workers(shown, are_running=waiting is None), crashes=crashes_of(snapshot))
     return StatusChange(fields | problem_fields(shown), conditions, events, verdict)
 
 

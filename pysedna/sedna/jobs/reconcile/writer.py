@@ -14,13 +14,13 @@ from pysedna.sedna.jobs.children import deployments, labels, problems
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import may_run
 from pysedna.sedna.jobs.children.problems import Problem, combine
-from pysedna.sedna.jobs.reconcile import holds, pod_upkeep
+from pysedna.sedna.jobs.reconcile import deployment_holds, pod_upkeep
 from pysedna.sedna.jobs.reconcile.decision import Decision
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind
 from pysedna.sedna.jobs.reconcile.lifecycle import Plan
 from pysedna.sedna.jobs.reconcile.memory import Backoff, JobMemory
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
-from pysedna.sedna.jobs.reconcile.sites import obsolete_records
+from pysedna.sedna.jobs.reconcile.site_records import obsolete_records
 from pysedna.sedna.jobs.rollouts.records import REVISION
 from workqueue import Clock
 
@@ -118,7 +118,7 @@ class Writer:
         for record in obsolete_records(snapshot):
             delete = partial(resource(REVISION).delete, record.key, uid=record.uid)
             writes.append(_Write("delete", REVISION.kind, record.key, delete))
-        for live, changed in holds.held(snapshot):
+        for live, changed in deployment_holds.held(snapshot):
             if plan.children.get(DEPLOYMENT, {}).get(live.name, live) is live:  # otherwise the plan includes the hold
                 hold = partial(_patch_if_unchanged, context, live, changed)
                 writes.append(_Write("update", DEPLOYMENT.kind, live.key, hold))

@@ -13,7 +13,7 @@ from typing import Any
 
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import incremental_learning, joint_inference, object_tracking
-from pysedna.sedna.jobs.children.downloader import uses_node_cache
+from pysedna.sedna.jobs.children.downloads.containers import uses_node_cache
 from pysedna.sedna.jobs.rollouts.site import MIN_READY
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world

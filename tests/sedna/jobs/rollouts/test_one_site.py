@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from informers.errors import ForbiddenError
-from pysedna.sedna.jobs.children.downloader import uses_node_cache
+from pysedna.sedna.jobs.children.downloads.containers import uses_node_cache
 from pysedna.sedna.jobs.rollouts.site import DEADLINE, MIN_READY
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.rollouts.fleet import REVISION, STORE, Fleet, crash, report, set_ready, waiting

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from pysedna.sedna.jobs.children.downloader import CACHE_VOLUME, DOWNLOADER_IMAGE, NODE_CACHES
+from pysedna.sedna.jobs.children.downloads.containers import CACHE_VOLUME, DOWNLOADER_IMAGE, NODE_CACHES
 from pysedna.sedna.jobs.rollouts.records import TEMPLATE
 from tests.sedna.jobs import world
 from tests.sedna.jobs.rollouts.fleet import REVISION, Fleet

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from informers import ForbiddenError
-from pysedna.sedna.jobs.children.downloader import uses_node_cache
+from pysedna.sedna.jobs.children.downloads.containers import uses_node_cache
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.rollouts.waves import MAX_UNAVAILABLE, read_limit
 from tests.sedna.jobs import world

@@ -12,7 +12,7 @@ from informers import Object
 from informers.objects import container_statuses
 from pysedna.sedna.api.common import GROUP
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.downloads import Requests, for_worker, with_requests, with_resources_of
+from pysedna.sedna.jobs.children.downloads.resources import Requests, for_worker, with_requests, with_resources_of
 from pysedna.sedna.jobs.children.fields import mappings_in
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import PodState, is_admitted, pod_problem, pod_state

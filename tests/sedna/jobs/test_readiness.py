@@ -14,8 +14,8 @@ from pysedna.sedna.edge.reports import status_change
 from pysedna.sedna.edge.stages import put, put_report
 from pysedna.sedna.jobs import dataset, model
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.reconcile import verdicts
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, conditions_to_store
+from pysedna.sedna.jobs.reconcile.readiness import RUNS, Verdict, blocked_by, of_workers
 from pysedna.testing import FakeClient, FakeRecorder, reconcile_once
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.federated_scene import NAMES, FederatedScene
@@ -23,7 +23,7 @@ from tests.sedna.jobs.learning_scene import NewScene
 from tests.sedna.jobs.rollouts.fleet import PAUSED, Fleet, crds_that_drop_our_status, waiting
 
 LEARNING = (world.SEDNA, "IncrementalLearningJob")
-STALLED = verdicts.Verdict(False, "InvalidSpec", "edit it", is_stalled=True)
+STALLED = Verdict(False, "InvalidSpec", "edit it", is_stalled=True)
 
 
 def verdict(cluster: world.Cluster, kind: world.Kind, name: str) -> tuple[str, str]:
@@ -67,7 +67,7 @@ def never_stalled(cluster: world.Cluster, *kinds: world.Kind) -> Iterator[None]:
 def test_only_a_problem_that_needs_an_edit_stalls(
     problem: Problem | None, are_running: bool, ready: bool, is_stalled: bool
 ) -> None:
-    found = verdicts.of_workers(problem, are_running=are_running)
+    found = of_workers(problem, are_running=are_running)
     assert (found.ready, found.is_stalled) == (ready, is_stalled)
 
 
@@ -77,7 +77,7 @@ def test_the_summary_comes_first_and_changes_only_with_the_verdict() -> None:
     assert [f"{each['stage']}/{each['type']}" for each in stored] == ["Summary/Ready", "Summary/Stalled", "Train/Ready"]
     assert conditions_to_store(stored, StatusChange(conditions=stored, verdict=STALLED), "t2") == stored
     assert conditions_to_store(stored, StatusChange(conditions=log), "t2") == stored
-    ready, *others = conditions_to_store(stored, StatusChange(conditions=log, verdict=verdicts.RUNS), "t2")
+    ready, *others = conditions_to_store(stored, StatusChange(conditions=log, verdict=RUNS), "t2")
     assert (ready["status"], others) == ("True", log)
 
 
@@ -95,7 +95,7 @@ def test_the_summary_comes_first_and_changes_only_with_the_verdict() -> None:
 def test_a_new_message_resets_the_age_of_a_mistake_but_not_of_a_problem_that_develops(reason: str, since: str) -> None:
     stored: list[Any] = []
     for now in ("t1", "t2"):
-        verdict = verdicts.blocked_by(Problem(reason, f"the message at {now}"))
+        verdict = blocked_by(Problem(reason, f"the message at {now}"))
         stored = conditions_to_store(stored, StatusChange(verdict=verdict), now)
     assert (stored[0]["type"], stored[0]["lastTransitionTime"]) == ("Ready", since)
 

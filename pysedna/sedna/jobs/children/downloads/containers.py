@@ -1,4 +1,4 @@
-"""Builds the init containers that run `pysedna.sedna.downloader`, and interprets their statuses.
+"""Builds the init containers that run `pysedna.sedna.downloader`.
 
 Each URL has its own init container, which gets only the credentials for that URL. Only these containers mount the
 cache. The cache is a directory on the node, and each namespace has its own cache. All caches are below a system
@@ -11,18 +11,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from informers import Object
-from pysedna.sedna.downloader import REFERENCE, SETTINGS, TOKEN, WORKER_PREFIX, Failure, Report, parse_hub_url
+from pysedna.sedna.downloader import REFERENCE, SETTINGS, WORKER_PREFIX, parse_hub_url
 from pysedna.sedna.jobs.children.environment import Variable, literal, merge_variables
 from pysedna.sedna.jobs.children.fields import mappings_in
-from pysedna.sedna.jobs.children.problems import (
-    DOWNLOAD_FAILED,
-    MODEL_INVALID,
-    MODEL_NOT_FOUND,
-    NO_SPACE,
-    TOKEN_REJECTED,
-    Problem,
-)
 
 DOWNLOADER_IMAGE = "pysedna-downloader:0.1.0"
 DOWNLOADS = "/downloads"
@@ -34,29 +25,6 @@ _COMMAND = ("python", "-m", "pysedna.sedna.downloader")
 _VERSION = re.compile(r"[:@][^/]*$")  # the tag and the digest of an image
 _CONTAINER_PREFIX = "sedna-download-"
 _CONTAINER_NAME = re.compile(rf"{_CONTAINER_PREFIX}\d+")
-_FAILURES: Mapping[int, Problem] = {
-    Failure.NOT_FOUND: Problem(DOWNLOAD_FAILED, "the file does not exist"),
-    Failure.REJECTED: Problem(
-        DOWNLOAD_FAILED, "access is denied; check the credentials, and whether the URL has expired"
-    ),
-    Failure.INCOMPLETE: Problem(DOWNLOAD_FAILED, "the files have not arrived; see the container's log"),
-    Failure.NO_SPACE: Problem(NO_SPACE, "the disk of the node is too full; see the container's log"),
-}
-_HUB_FAILURES: Mapping[int, Problem] = {
-    **_FAILURES,
-    Failure.NOT_FOUND: Problem(
-        MODEL_NOT_FOUND, "the hub has no such model or revision, or the model is private and needs a token"
-    ),
-    Failure.REJECTED: Problem(
-        TOKEN_REJECTED, f"the hub denies access; check {TOKEN} in the Secret that credentialName names"
-    ),
-    Failure.NO_FILES: Problem(
-        MODEL_INVALID, "no file matches the URL or the format of the Model; the container's log lists the files"
-    ),
-    Failure.AMBIGUOUS: Problem(
-        MODEL_INVALID, "the weights exist in several precisions; add one of the files in the container's log to the URL"
-    ),
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,11 +133,6 @@ def runs_downloader(container: Mapping[str, Any]) -> bool:
     return _CONTAINER_NAME.fullmatch(str(container.get("name"))) is not None
 
 
-def failure_of(url: str, code: int) -> Problem | None:
-    """Return what an exit code of our download program means, or None if the code has no fixed meaning."""
-    return (_HUB_FAILURES if parse_hub_url(url) else _FAILURES).get(code)
-
-
 def uses_node_cache(pod_spec: Mapping[str, Any]) -> bool:
     """Return whether a pod mounts the directory in which its node caches downloads."""
     sources = (volume.get("hostPath") for volume in pod_spec.get("volumes") or ())
@@ -219,34 +182,3 @@ def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, An
 def _optional(variable: Variable) -> Variable:
     source = (variable.get("valueFrom") or {}).get("secretKeyRef")
     return variable if source is None else {**variable, "valueFrom": {"secretKeyRef": {**source, "optional": True}}}
-
-
-def downloaded_commits(pod: Object) -> dict[str, Report]:
-    """Return the commit that a pod has downloaded for each of its `hf://` URLs."""
-    containers = (pod.get("spec") or {}).get("initContainers") or ()
-    urls = {container.get("name"): container["args"][0] for container in containers if container.get("args")}
-    return {urls[name]: report for name, report in _reports(pod).items() if parse_hub_url(urls.get(name, ""))}
-
-
-def has_other_commit(pod: Object, manifest: Mapping[str, Any]) -> bool:
-    """Return whether the commit that a pod has downloaded differs from the commit that `manifest` asks for.
-
-    When a job starts, each of its pods separately asks the hub which commit the model's branch points to. If the branch
-    moves between these requests, the pods get different commits.
-    """
-    reports = _reports(pod)
-    return any(
-        (url := parse_hub_url(container["args"][0])) is not None and url.is_commit and url.revision != report.commit
-        for container in manifest["spec"].get("initContainers") or ()
-        if (report := reports.get(container.get("name"))) is not None and container.get("args")
-    )
-
-
-def _reports(pod: Object) -> dict[str | None, Report]:
-    """Return the parsed termination message of each hub download that has succeeded, by container name."""
-    return {
-        status["name"]: report
-        for status in filter(runs_downloader, (pod.get("status") or {}).get("initContainerStatuses") or ())
-        if (ended := (status.get("state") or {}).get("terminated")) and not ended.get("exitCode")
-        if (report := Report.parse(str(ended.get("message"))))
-    }

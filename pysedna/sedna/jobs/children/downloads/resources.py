@@ -1,4 +1,4 @@
-"""The security context, resources and failures of the init containers that download models and data. Does no I/O.
+"""The security context and the resources of the init containers that download models and data. Does no I/O.
 
 A download container needs no more privileges or resources than the worker. It has the worker's user and security
 restrictions, so any policy that admits the worker also admits the download. The download container also has the
@@ -12,16 +12,10 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from informers import Object
 from informers.objects import exact_quantity
-from informers.support import redact_url
-from pysedna.sedna.jobs.children.downloader import CacheUser, failure_of, runs_downloader, with_settings
+from pysedna.sedna.jobs.children.downloads.containers import CacheUser, with_settings
 from pysedna.sedna.jobs.children.fields import mapping_at
-from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, Problem
 
-# Sedna's init container, which a pod has if Sedna's Global Manager has created the pod.
-# The arguments of that container are pairs of a URL and a directory.
-_INITIALIZER = "storage-initializer"
 _NOBODY = 65532  # the user ID that our other images run as
 _INHERITED = ("runAsUser", "runAsGroup", "runAsNonRoot", "seccompProfile", "appArmorProfile", "seLinuxOptions")
 _SMALL = {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
@@ -83,27 +77,6 @@ def with_requests(container: Mapping[str, Any], requests: Requests) -> dict[str,
 def minimum_requests(rejection: str) -> Mapping[str, str]:
     """Return the smallest requests that a LimitRange allows, as far as its rejection of a pod names them."""
     return {**NO_REQUESTS, **dict(re.findall(r"minimum (cpu|memory) usage per \w+ is (\w+(?:\.\w+)?)", rejection))}
-
-
-def download_problem(pod: Object) -> Problem | None:
-    """Return why a download in the pod's init containers has failed, or None if no download has failed.
-
-    The failure of the last attempt is returned even while the container is running a new attempt.
-    """
-    arguments = {init.get("name"): init.get("args") for init in (pod.get("spec") or {}).get("initContainers") or ()}
-    for status in (pod.get("status") or {}).get("initContainerStatuses") or ():
-        is_ours = runs_downloader(status)
-        if not is_ours and status.get("name") != _INITIALIZER:
-            continue
-        ended = mapping_at(status, "state", "terminated") or mapping_at(status, "lastState", "terminated")
-        if (code := ended.get("exitCode")) and (args := arguments.get(status["name"])):
-            killed = " (OOMKilled)" if ended.get("reason") == "OOMKilled" else ""
-            unknown = Problem(DOWNLOAD_FAILED, f"it has exited with code {code}{killed}; see the container's log")
-            problem = (failure_of(args[0], code) if is_ours else None) or unknown
-            urls = ", ".join(map(redact_url, args[:1] if is_ours else args[::2]))
-            subject = f"pod {pod.name}: init container {status['name']}"
-            return Problem(problem.reason, f"{subject} cannot download {urls}: {problem.message}")
-    return None
 
 
 def _amount(amounts: Mapping[str, Any], name: str) -> float:

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from informers.errors import InvalidError
 from pysedna.sedna.jobs import reid
-from pysedna.sedna.jobs.reconcile.successes import Record, Success, decode, encode
+from pysedna.sedna.jobs.reconcile.succeeded_workers import Record, Success, decode, encode
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.batch_scene import REID, BatchScene
 from tests.sedna.jobs.federated_scene import NAMES, FederatedScene

@@ -24,7 +24,7 @@ from informers import Object
 from informers.kinds import POD
 from informers.objects import container_statuses
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.downloader import downloaded_commits, has_other_commit
+from pysedna.sedna.jobs.children.downloads.results import downloaded_commits, has_other_commit
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import PodState, is_active, pod_state
 from pysedna.sedna.jobs.children.problems import RECORD_UNREADABLE, Problem
