@@ -1,10 +1,10 @@
 """A member cluster gets a bounded share of the hub's workers and memory."""
 
+import json
 import threading
 from contextlib import suppress
 from functools import partial
 from types import SimpleNamespace
-from unittest import mock
 
 import pytest
 from prometheus_client import CollectorRegistry
@@ -15,9 +15,11 @@ from informers.rest import Request
 from pysedna import ClusterUnavailable
 from pysedna.controller.clusters import health, members
 from pysedna.controller.clusters.stalls import Stalls
+from pysedna.controller.loop.attempt import Origin
 from pysedna.testing import LocalCluster, running_manager
 from tests.controller.clusters.hubs import CONFIG_MAP, EDGE, OWNER, SECRET, manifest, secret, with_function, write
 from tests.support.waiting import TIMEOUT, eventually
+from workqueue import WorkQueue
 
 DEAD_WEBHOOK = partial(InternalError, "failed calling webhook: context deadline exceeded")
 
@@ -81,7 +83,7 @@ def test_a_member_holds_no_more_workers_than_there_are_and_its_other_objects_fol
         eventually(lambda: done == seen)
 
 
-def test_after_a_write_has_hung_similar_writes_fail_at_once_until_a_dry_run_passes(hub, impatient):
+def test_after_a_write_has_hung_writes_of_that_object_fail_at_once_until_a_dry_run_passes(hub, impatient):
     def act(member):
         member.client.resource(CONFIG_MAP).apply(manifest(CONFIG_MAP, "webhooks/repair"), field_manager="hub")
         write(member)
@@ -100,7 +102,7 @@ def test_after_a_write_has_hung_similar_writes_fail_at_once_until_a_dry_run_pass
         hub.edge.client.resource(CONFIG_MAP).delete("webhooks/repair")
         hub.controller.enqueue("default/edge")
         error = hub.expect(RequestTimeout)[-1]
-        assert str(error).startswith(f"cluster {EDGE}: not sent: writes of configmaps in namespace default hang")
+        assert str(error).startswith(f"cluster {EDGE}: not sent: writes of configmaps default/edge hang")
         assert "failed calling webhook" in str(error)
         assert not error.maybe_applied
         assert not attempts.acquire(blocking=False)
@@ -110,28 +112,44 @@ def test_after_a_write_has_hung_similar_writes_fail_at_once_until_a_dry_run_pass
         hub.expect("done")
 
 
-def test_a_second_namespace_that_hangs_costs_only_a_short_dry_run():
+@pytest.fixture(params=["patch", "create"])
+def webhook(impatient, request):
+    """Writes through `Stalls` to a member where writes of "slow" hang. A dry run ends when `dry_run` is released."""
+
     def call(request, timeout):
-        sent.append((request.namespace, "dryRun" in request.query, timeout))
-        if threading.current_thread().name.endswith("dry runs"):
-            closed.wait(TIMEOUT)
-        if request.namespace != "works":
+        name = json.loads(request.body)["metadata"]["name"]
+        if "dryRun" in request.query:
+            assert dry_run.acquire(timeout=TIMEOUT)
+        else:
+            sent.append(name)
+        if name == "slow":
             raise RequestTimeout("timed out")
 
-    def write_to(namespace):
-        request = Request("create", ResourceInfo("v1", "ConfigMap", "configmaps"), namespace)
+    def write(name, origin=None):
+        info, body = ResourceInfo("v1", "ConfigMap", "configmaps"), json.dumps({"metadata": {"name": name}}).encode()
+        request = Request(verb, info, "default", "" if verb == "create" else name, body=body)
         with suppress(RequestTimeout):
-            stalls.call(SimpleNamespace(call=call), None, request, 30)
+            stalls.call(SimpleNamespace(call=call), origin, request, 30)
 
-    sent, closed = [], threading.Event()
-    stalls = Stalls("edge", closed)
-    with mock.patch.object(health, "SLOW_REQUEST", 0.0):
-        write_to("first")
-        eventually(lambda: len(sent) == 2)
-        for namespace in ("second", "second", "works", "works"):
-            write_to(namespace)
-        assert sent[2:] == [("second", True, 1), ("works", True, 1), ("works", False, 30), ("works", False, 30)]
+    sent, closed, dry_run = [], threading.Event(), threading.Semaphore(0)
+    stalls, verb = Stalls("edge", closed), request.param
+    yield SimpleNamespace(write=write, sent=sent, dry_run=dry_run)
     closed.set()
+    dry_run.release()
+
+
+def test_only_an_object_whose_own_write_has_hung_is_held_back(webhook):
+    for name in ("slow", "healthy", "slow", "healthy"):
+        webhook.write(name)
+    assert webhook.sent == ["slow", "healthy", "healthy"]
+
+
+def test_a_hanging_write_is_forgotten_when_the_hub_s_object_is_gone(webhook):
+    webhook.write("slow", Origin(queue := WorkQueue(), ObjectKey("default", "gone"), lambda key: False, 1))
+    webhook.dry_run.release()
+    queue.get(TIMEOUT)
+    webhook.write("slow")
+    assert webhook.sent == ["slow", "slow"]
 
 
 @pytest.mark.parametrize("verb", ["apply", "delete"])
