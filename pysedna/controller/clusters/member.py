@@ -27,36 +27,22 @@ class Member:
 
     :param connect: returns a new connection for the Secret, or None if the Secret is no member. It may call user code
     :param on_change: called when the member becomes available or unavailable, or turns out to be no member
-    :param on_connected: called when an attempt to connect has succeeded or failed, which ends the member's turn
     """
 
     def __init__(
-        self,
-        secret: Object,
-        connect: Callable[[Object], Connection | None],
-        *,
-        on_change: Callable[[Member], None],
-        on_connected: Callable[[Member], None],
+        self, secret: Object, connect: Callable[[Object], Connection | None], on_change: Callable[[Member], None]
     ) -> None:
-        self.secret, self._connect, self._on_change, self._on_connected = secret, connect, on_change, on_connected
+        self.secret, self._connect, self._on_change = secret, connect, on_change
         self.state: Connection | Reason | None = None
         """The connection if the member is available, the reason if it is unavailable, or None while it is pending."""
         self.connection: Connection | None = None
         """The open connection, even if it is not ready or its caches fail."""
         self.server = ""
         """The address of the server, or "" until `connect` has returned a client."""
-        self._ended_at, self._cpu_seconds = math.inf, 0.0  # of the last attempt, until the next one is asked for
         self._lock = threading.Lock()
         self._deadline, self._waits_for = math.inf, _CONNECT_HANGS  # see `check_deadline`
         self._is_stopped = self._is_hurried = False
         self._wake = threading.Event()
-
-    def take_retry(self, now: float, failing: int) -> bool:
-        """Return True once when it is time for another turn. `failing` is the number of unavailable members."""
-        pause = health.PAUSE if self.state is None else health.retry_pause(self._cpu_seconds, failing)
-        if is_due := now >= self._ended_at + pause and not self._is_stopped:
-            self._ended_at = math.inf
-        return is_due
 
     def check_deadline(self, now: float) -> None:
         """Make the member unavailable if it has been connecting for too long. Its thread may be stuck, and goes on."""
@@ -90,12 +76,6 @@ class Member:
             self._give_up(self._describe(error))
         finally:
             self._disconnect()
-            self._on_connected(self)
-            self._ended_at, self._cpu_seconds = time.monotonic(), time.thread_time()
-
-    def skip_turn(self) -> None:
-        """Call this method if `run` cannot be started."""
-        self._ended_at = time.monotonic()
 
     def _disconnect(self) -> None:
         if (connection := self.connection) is not None:
@@ -159,7 +139,6 @@ class Member:
         else:
             _log.info("cluster %s: connected to %s", self.secret.key, state.server)
         self._on_change(self)
-        self._on_connected(self)
 
     def _describe(self, error: BaseException) -> Reason:
         if isinstance(error, InformersError):  # the library's own messages quote no credentials

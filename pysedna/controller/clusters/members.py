@@ -13,7 +13,7 @@ from pysedna.controller.clusters.connection import Connection, Settings
 from pysedna.controller.clusters.health import Reason
 from pysedna.controller.clusters.member import Member
 from pysedna.controller.clusters.requests import not_yet
-from pysedna.controller.clusters.turns import TICK, Turns
+from pysedna.controller.clusters.turns import Turns
 from pysedna.controller.clusters.users import Users
 from pysedna.controller.errors import ClusterNotFound, ClusterUnavailable
 from pysedna.controller.loop.attempt import Attempt, Origin
@@ -151,9 +151,10 @@ class Members:
                 _log.info("cluster %s: the Secret %s", key, "is gone" if secret is None else "has changed")
             if secret is None or self._is_closed or not (self._is_leader or is_needed or was_known):
                 return None
-            member = Member(secret, self._new_connection, on_change=self._on_change, on_connected=self._end_turn)
+            member = Member(secret, self._new_connection, self._on_change)
             self._members[key] = member
-            self._begin(self._turns.ask(member))
+            self._turns.add(member)
+            self._begin_attempts()
             return member
 
     def _new_connection(self, secret: Object) -> Connection | None:
@@ -162,6 +163,7 @@ class Members:
             with self._lock:
                 if (member := self._members.get(secret.key)) is not None and member.secret is secret:
                     del self._members[secret.key]
+                    self._turns.remove(member)
                     self._declined[secret.key] = secret.resource_version
             return None
         if not isinstance(client, Client):
@@ -174,32 +176,42 @@ class Members:
 
     def _on_change(self, member: Member) -> None:
         self._users.queue(member.secret.key)
+        with self._lock:
+            self._turns.end_turn(member)
+            self._begin_attempts()
 
     # Turns
 
-    def _begin(self, members: Iterable[Member]) -> None:
-        """Let the members connect whose turn has come."""
-        for member in members:
-            thread = threading.Thread(target=member.run, name=f"cluster {member.secret.key}", daemon=True)
+    def _begin_attempts(self) -> None:
+        """Let the members connect whose turn has come. The caller holds the lock."""
+        for member in self._turns.admit(now := time.monotonic()):
+            name = f"cluster {member.secret.key}"
+            thread = threading.Thread(target=self._attempt, args=[member], name=name, daemon=True)
             try:
                 thread.start()
             except RuntimeError as error:
-                _log.warning("cluster %s: cannot connect yet: %s", member.secret.key, error)
-                member.skip_turn()
+                _log.warning("%s: cannot connect yet: %s", name, error)
+                self._turns.end_attempt(member, now + health.RETRY)
             else:
-                with self._lock:
-                    self._threads.add(thread)
+                self._threads.add(thread)
 
-    def _end_turn(self, member: Member) -> None:
-        self._begin(self._turns.end(member))
+    def _attempt(self, member: Member) -> None:
+        try:
+            member.run()
+        finally:
+            with self._lock:
+                failing = sum(not isinstance(each.state, Connection) for each in self._members.values())
+                pause = health.PAUSE if member.state is None else health.retry_pause(time.thread_time(), failing)
+                self._turns.end_attempt(member, time.monotonic() + pause)
+                self._begin_attempts()
 
     def _stop(self, member: Member) -> None:
         member.stop()
-        self._end_turn(member)
+        self._turns.remove(member)
 
     def _stop_members(self) -> None:
         members, self._members = self._members, {}
-        for member in reversed(members.values()):  # the end of the line first, so that nobody gets a turn
+        for member in members.values():
             self._stop(member)
 
     # Supervision
@@ -209,13 +221,17 @@ class Members:
         informer, known = self.secrets.informer, object()
         tidy_at = 0.0
         try:
-            while self._give_turns(stop, _SUPERVISE_SECONDS):
+            while not stop.wait(_SUPERVISE_SECONDS):
                 current = [namespace for namespace in informer.namespaces or [None] if informer.is_current(namespace)]
                 if (situation := (self._phase.was_elected(), current)) != known:
                     known = situation
                     self._update_all(current)
                 members, now = [*self._members.copy().values()], time.monotonic()
-                self._retry(members, now)
+                with self._lock:
+                    self._turns.advance(now)
+                    self._begin_attempts()
+                for member in members:
+                    member.check_deadline(now)
                 self._release_workers(members)
                 if now > tidy_at:
                     self._users.forget_deleted(self._is_pending)
@@ -223,22 +239,6 @@ class Members:
                     tidy_at = now + _TIDY_SECONDS
         finally:
             self._close()
-
-    def _give_turns(self, stop: threading.Event, seconds: float) -> bool:
-        """For about `seconds`, end the turns that last too long. Return False if `stop` is set."""
-        until = time.monotonic() + seconds
-        while self._turns and (before := time.monotonic()) < until:
-            if stop.wait(TICK):
-                return False
-            self._begin(self._turns.tick(time.monotonic() - before))
-        return not stop.wait(until - time.monotonic())
-
-    def _retry(self, members: Sequence[Member], now: float) -> None:
-        waiting = [member for member in members if not isinstance(member.state, Connection)]
-        for member in waiting:
-            member.check_deadline(now)
-            if member.take_retry(now, len(waiting)):
-                self._begin(self._turns.ask(member))
 
     def _release_workers(self, members: Sequence[Member]) -> None:
         """Look after the requests that wait for a member.
