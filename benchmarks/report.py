@@ -63,6 +63,12 @@ class Table:
             for row in rows:
                 self.rounds.setdefault(row, []).append(figures[row])
 
+    def extend(self, later: Table) -> None:
+        """Add the rounds of a later run of the same benchmark."""
+        self.missing |= later.missing
+        self.rounds = {row: figures + later.rounds[row] for row, figures in self.rounds.items() if row in later.rounds}
+        self.failed, self.stamp = self.failed or later.failed, f"{self.stamp}; and again {later.stamp}"
+
     def values(self, row: str, column: str) -> list[float]:
         """Return a figure of each round. Empty if the row is missing."""
         return [figures[column] for figures in self.rounds.get(row, []) if column in figures]

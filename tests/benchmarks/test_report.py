@@ -1,13 +1,10 @@
 """What the page says about measurements."""
 
-import re
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 import questions
-from hypothesis import example, given
-from hypothesis import strategies as st
 from programs import Program
 from report import Figures, Table, number
 from run import publish
@@ -20,7 +17,7 @@ def taking(*seconds: float) -> Callable[[], Figures]:
 @pytest.mark.parametrize(
     ("row", "base", "text"),
     [
-        ("ours", "theirs", "3.0<br>**1.0×** <small>(0.75–3.0)</small>"),
+        ("ours", "theirs", "3.0<br>**2.0×** <small>(0.75–3.0)</small>"),
         ("ours", "zero", "3.0 <small>(2.0–9.0)</small>"),
         ("theirs", "theirs", "3.0"),
         ("ours", None, "3.0 <small>(2.0–9.0)</small>"),
@@ -30,22 +27,19 @@ def taking(*seconds: float) -> Callable[[], Figures]:
         ("unknown", "theirs", ""),
     ],
 )
-def test_a_cell_has_the_median_and_the_ratio_of_the_medians(row: str, base: str | None, text: str) -> None:
+def test_a_cell_has_the_median_and_the_median_of_the_ratios(row: str, base: str | None, text: str) -> None:
     table = Table("Title", "About.", missing={"absent": "Go is not installed"})
     rows = {"ours": taking(2, 3, 9), "theirs": taking(1, 4, 3), "steady": taking(5, 5, 5), "zero": taking(0, 1, 1)}
     table.measure(rows, rounds=3)
     assert questions.cell(table, row, "s", base) == text
 
 
-@given(st.lists(st.tuples(st.floats(0.001, 1000), st.floats(0.001, 1000)), min_size=1, max_size=7))
-@example([(0.038, 1.7), (0.54, 0.027)])
-def test_a_ratio_differs_from_that_of_the_printed_figures_only_by_rounding(rounds: list[tuple[float, float]]) -> None:
-    table = Table("Title", "About.")
-    ours, theirs = zip(*rounds, strict=True)
-    table.measure({"ours": taking(*ours), "theirs": taking(*theirs)}, len(rounds))
-    cells = " ".join(questions.cell(table, row, "s", "theirs") for row in ("theirs", "ours"))
-    base, figure, ratio, *_ = map(float, re.findall(r"[\d.]+", cells.replace(",", "")))
-    assert ratio == pytest.approx(figure / base, rel=0.16)  # rounding to two digits changes each number by up to 5%
+def test_a_second_run_adds_its_rounds_to_the_rows_that_both_runs_have_measured() -> None:
+    first, second = Table("Title", "About."), Table("Title", "About.")
+    first.measure({"ours": taking(1), "theirs": taking(2)}, rounds=1)
+    second.measure({"ours": taking(3), "theirs": taking()}, rounds=1)
+    first.extend(second)
+    assert (first.values("ours", "s"), [*first.missing], first.failed) == ([1, 3], ["theirs"], True)
 
 
 def test_the_baseline_is_the_best_configuration_of_the_peer() -> None:
