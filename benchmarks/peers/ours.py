@@ -25,4 +25,6 @@ def reconcile(page: Page, context: Context) -> None:
 
 
 def setup(manager: Manager) -> None:
-    manager.reconciler(Page, reconcile, owns=[ConfigMap, Secret, *(KINDS if IS_APPLICATION else ())], workers=4)
+    manager.reconciler(
+        Page, reconcile, owns=[ConfigMap, Secret, *(KINDS if IS_APPLICATION else ())], workers=4, add_on=False
+    )

@@ -16,4 +16,4 @@ async def reconcile(page: Page, context: Context) -> None:
 
 
 def setup(manager: Manager) -> None:
-    manager.reconciler(Page, reconcile, owns=[ConfigMap, Secret], workers=4)
+    manager.reconciler(Page, reconcile, owns=[ConfigMap, Secret], workers=4, add_on=False)
