@@ -2,9 +2,11 @@
 
 import builtins
 import dataclasses
+import subprocess
 import sys
 from collections.abc import Awaitable, Callable
 from functools import partial
+from types import ModuleType
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final, Literal, NotRequired, ReadOnly, TypedDict
 
 import msgspec
@@ -13,6 +15,7 @@ import pytest
 
 from pysedna import CustomResource, Manager, Status, crd, rule
 from pysedna.cli.operator.mismatches import mismatches
+from pysedna.controller.reconciler.subject import has_status
 from pysedna.testing import FakeClient
 from workqueue.arguments import rule_for
 
@@ -198,3 +201,55 @@ def test_a_callback_may_use_a_name_that_only_type_checkers_import(manager, recon
 def test_a_wrong_callback_with_such_a_name_is_still_rejected(manager, wrong):
     with pytest.raises(TypeError, match=rf"reconcile: expected .*, got def {wrong.__name__}\("):
         manager.reconciler(("v1", "ConfigMap"), wrong, name="pages")
+
+
+@pytest.mark.parametrize("kind_with", [struct_with, model_with])
+def test_an_optional_field_has_the_rules_of_its_alias(kind_with):
+    assert "self == oldSelf" in str(schema_of(kind_with(Volume | None))["properties"]["spec"])
+
+
+TOP_DOWN = """
+from typing import Annotated, ClassVar
+from pydantic import BaseModel
+from pysedna import rule
+
+class Bucket(BaseModel):
+    api_version: ClassVar[str] = "example.com/v1"
+    metadata: dict = {}
+    spec: Spec
+    status: dict = {}
+
+class Spec(BaseModel):
+    zone: Zone
+
+type Zone = Annotated[str, rule("self == oldSelf", "is immutable")]
+"""
+
+
+@pytest.fixture
+def bucket(monkeypatch):
+    """A pydantic model that uses names from further down, so that pydantic has not finished it yet."""
+    monkeypatch.setitem(sys.modules, "top_down", module := ModuleType("top_down"))
+    exec(TOP_DOWN, vars(module))
+    return module.Bucket
+
+
+def test_a_rule_in_an_alias_from_further_down_reaches_the_crd(bucket):
+    assert "self == oldSelf" in str(schema_of(bucket))
+
+
+def test_a_model_with_a_name_from_further_down_has_its_status(bucket):
+    assert has_status(bucket)
+
+
+def test_a_model_with_a_name_from_further_down_is_compared_with_its_crd(bucket):
+    [message] = mismatches(bucket, {"properties": {"spec": {"properties": {"Zone": {}}}, "status": {}}})
+    assert "but the CRD calls it Zone" in message
+
+
+@pytest.mark.skipif(sys.version_info < (3, 15), reason="lazy imports are new in Python 3.15")
+def test_a_crd_may_be_imported_lazily(tmp_path):
+    (tmp_path / "kinds.py").write_text(f"{TOP_DOWN}\nfrom pysedna import crd\nCRD = crd(Bucket)")
+    (tmp_path / "buckets.py").write_text("lazy import not_installed\nlazy from kinds import CRD")
+    output = subprocess.check_output([sys.executable, "-m", "pysedna", "crds", tmp_path / "buckets.py"], text=True)
+    assert "name: buckets.example.com" in output

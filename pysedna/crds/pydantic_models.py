@@ -4,7 +4,8 @@ This module is imported only when a pydantic model is used, so pydantic is not a
 """
 
 import re
-from typing import Annotated, Any, get_args, get_origin
+from types import NoneType
+from typing import Annotated, Any, Union, get_args, get_origin
 
 import msgspec
 from pydantic import BaseModel
@@ -56,6 +57,7 @@ class _Generator(GenerateJsonSchema):
 
     def model_schema(self, schema: Any) -> Json:
         result, descriptions = super().model_schema(schema), field_descriptions(schema["cls"])
+        schema["cls"].model_rebuild(raise_errors=False)  # its fields may still lack names from further down
         for name, field in schema["cls"].model_fields.items():
             key = field.validation_alias if isinstance(field.validation_alias, str) else name
             part = result.get("properties", {}).get(key, {})
@@ -81,7 +83,10 @@ def _add_rules(schema: Json, hint: Any) -> None:
     """Add the CEL rules in a field's type to its schema. pydantic ignores them, because they are msgspec's objects."""
     hint = unaliased(hint)
     bare, *metadata = get_args(hint) if get_origin(hint) is Annotated else [hint]
-    if _has_meta(bare):
+    members = [member for member in get_args(bare) if member is not NoneType] if get_origin(bare) is Union else []
+    if len(members) == 1:  # the API server does not apply rules to null
+        _add_rules(schema, members[0])
+    elif _has_meta(bare):
         schema[_PROBLEM] = "a rule inside the type of a pydantic field; annotate the whole field"
     for meta in metadata:
         if isinstance(meta, msgspec.Meta):

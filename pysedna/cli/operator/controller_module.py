@@ -107,7 +107,11 @@ class ControllerModule:
     def __init__(self, source: ModuleLocation) -> None:
         self._source = source
         source.locate()
-        self.variables = vars(_import_module(source.argument) if source.file is None else _import_file(source.file))
+        module = _import_module(source.argument) if source.file is None else _import_file(source.file)
+        with _own_traceback():
+            for name in ("setup", "CRD", "CRDS"):  # resolves a ``lazy import`` of these names, and of no others
+                getattr(module, name, None)
+        self.variables = vars(module)
 
     def add_to(self, manager: Manager) -> None:
         """Call the function `setup(manager)` of the module."""

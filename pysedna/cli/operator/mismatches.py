@@ -75,8 +75,11 @@ def _fields(cls: type) -> list[tuple[str, str, Any]]:
     if dataclasses.is_dataclass(cls):
         hints = field_hints(cls)
         return [(field.name, field.name, hints[field.name]) for field in dataclasses.fields(cls)]
-    pydantic_fields = getattr(cls, "model_fields", {})
-    return [(name, field.alias or name, field.annotation) for name, field in pydantic_fields.items()]
+    model: Any = cls
+    if not hasattr(model, "model_fields"):
+        return []
+    model.model_rebuild(raise_errors=False)  # its fields may still lack names from further down
+    return [(name, field.alias or name, field.annotation) for name, field in model.model_fields.items()]
 
 
 def _is_from_library(cls: type, name: str) -> bool:
