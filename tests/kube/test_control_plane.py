@@ -264,7 +264,7 @@ def test_a_role_of_an_existing_cluster_outlives_a_user_of_its_name(plane: Contro
 
 
 def test_etcd_rejects_a_client_without_the_certificate(plane: ControlPlane) -> None:
-    pool = urllib3.PoolManager(ca_certs=str(plane.folder / "tls.crt"), retries=False)
+    pool = urllib3.PoolManager(ca_certs=str(plane.folder / "etcd-certificate/tls.crt"), retries=False)
     with pool, pytest.raises((urllib3.exceptions.SSLError, urllib3.exceptions.ProtocolError)):
         pool.request("POST", f"{plane._servers._etcd_url}/v3/kv/range", json={"key": "AA=="})
 
