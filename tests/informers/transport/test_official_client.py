@@ -31,8 +31,8 @@ def test_a_kubeconfig_and_a_service_account_are_read_without_the_official_client
         "import sys; sys.modules['kubernetes'] = None\n"
         "from informers import Client\n"
         f"print(Client.from_kubeconfig({str(kubeconfig('https://192.0.2.1', {'token': 't'}))!r}).server)\n"
-        "from informers.transport import config\n"
-        f"config.SERVICE_ACCOUNT = config.Path({str(service_account)!r})\n"
+        "from informers.transport.config import endpoint\n"
+        f"endpoint.SERVICE_ACCOUNT = endpoint.Path({str(service_account)!r})\n"
         "print(Client.in_cluster().server)\n"
     )
     done = subprocess.run([sys.executable, "-c", source], capture_output=True, text=True, check=True)
