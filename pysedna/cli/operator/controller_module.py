@@ -181,4 +181,5 @@ def _own_traceback() -> Iterator[None]:
                 break
             traceback = traceback.tb_next
         sys.excepthook(type(error), error.with_traceback(traceback), traceback)
+        sys.stderr.flush()
         sys.exit(1)

@@ -2,15 +2,12 @@
 
 import subprocess
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from pysedna.sedna.api import crds
 from tests.kube.go_programs import go
-
-if TYPE_CHECKING:
-    from tests.support.cluster import Cluster
+from tests.support.cluster import Cluster
 
 MODULE = Path(__file__).parent / "clientgo"
 

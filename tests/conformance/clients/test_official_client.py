@@ -3,16 +3,13 @@
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 from kubernetes import client, dynamic, watch
 
 from informers.objects.views import Json
 from tests.conformance.manifests import unscheduled_pod
-
-if TYPE_CHECKING:
-    from tests.support.cluster import Cluster
+from tests.support.cluster import Cluster
 
 
 @pytest.mark.slow
