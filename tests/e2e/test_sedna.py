@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 import yaml
 
+from informers.objects import exact_quantity
 from tests.e2e.agent import remove_agent
 from tests.e2e.disk import ROOT
 from tests.e2e.hogs import RESERVED, Hogs, pod_spec
@@ -263,9 +264,9 @@ def store(node: Node) -> Iterator[str]:
 
 def free_millicores(node: Node) -> int:
     """Return how much of the node's only CPU no pod has requested."""
-    requested = re.search(r"^  cpu +(\d+)m? ", node.host("kubectl describe node/cloud"), re.MULTILINE)
+    requested = re.search(r"^  cpu +(\d+m?) ", node.host("kubectl describe node/cloud"), re.MULTILINE)
     assert requested is not None
-    return 1000 - int(requested[1])
+    return 1000 - int(1000 * exact_quantity(requested[1]))
 
 
 def site(name: str, millicores: int) -> dict[str, Any]:
