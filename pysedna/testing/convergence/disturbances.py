@@ -21,7 +21,7 @@ class Disturbances:
         self._trace, self._runner = trace, runner
 
     def play(self) -> None:
-        """Inject each such fault that the run has for the current step, and let the controllers repair the damage."""
+        """Inject the disturbances that are planned for the current step, and let the controllers repair the damage."""
         world = self._world
         # The "recreate" fault deletes an object, creates it again, and expects the same state as before. That does not
         # work if a step has changed something that the controller created, such as a child's status, because the step
