@@ -253,3 +253,14 @@ def test_a_crd_may_be_imported_lazily(tmp_path):
     (tmp_path / "buckets.py").write_text("lazy import not_installed\nlazy from kinds import CRD")
     output = subprocess.check_output([sys.executable, "-m", "pysedna", "crds", tmp_path / "buckets.py"], text=True)
     assert "name: buckets.example.com" in output
+
+
+@pytest.mark.filterwarnings("ignore:Item 'volume' on TypedDict")
+@pytest.mark.parametrize("disk", [DiskAsDataclass, DiskAsDict])
+def test_a_rule_follows_a_field_that_the_surrounding_model_renames(disk):
+    page = pydantic.create_model("Page", spec=(disk, ...), __config__={"alias_generator": str.upper})
+    assert "self == oldSelf" in str(schema_of(page)["properties"]["SPEC"]["properties"]["VOLUME"])
+
+
+def test_a_root_model_keeps_its_rule():
+    assert "self == oldSelf" in str(schema_of(model_with(pydantic.RootModel[Volume]))["properties"]["spec"])

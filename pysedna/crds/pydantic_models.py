@@ -4,6 +4,7 @@ This module is imported only when a pydantic model is used, so pydantic is not a
 """
 
 import re
+from collections.abc import Iterator
 from types import NoneType
 from typing import Annotated, Any, Union, get_args, get_origin
 
@@ -56,27 +57,38 @@ class _Generator(GenerateJsonSchema):
         return {**super().dict_schema(schema), "propertyNames": keys}
 
     def model_schema(self, schema: Any) -> Json:
-        result, descriptions = super().model_schema(schema), field_descriptions(schema["cls"])
-        schema["cls"].model_rebuild(raise_errors=False)  # its fields may still lack names from further down
-        for name, field in schema["cls"].model_fields.items():
-            key = field.validation_alias if isinstance(field.validation_alias, str) else name
-            part = result.get("properties", {}).get(key, {})
+        model, result = schema["cls"], super().model_schema(schema)
+        model.model_rebuild(raise_errors=False)  # its fields may still lack names from further down
+        descriptions = field_descriptions(model)
+        for name, part in [("root", result)] if schema.get("root_model") else _properties(result, schema):
             if name in descriptions:
                 part.setdefault("description", descriptions[name])
-            _add_rules(part, field.rebuild_annotation())
+            _add_rules(part, model.model_fields[name].rebuild_annotation())
         return result
 
     def dataclass_schema(self, schema: Any) -> Json:
-        return _with_rules_of_fields(super().dataclass_schema(schema), schema["cls"])
+        return _with_rules_of_fields(super().dataclass_schema(schema), schema)
 
     def typed_dict_schema(self, schema: Any) -> Json:
-        return _with_rules_of_fields(super().typed_dict_schema(schema), schema.get("cls", object))
+        return _with_rules_of_fields(super().typed_dict_schema(schema), schema)
 
 
-def _with_rules_of_fields(schema: Json, cls: type) -> Json:
-    for name, hint in field_hints(origin_of(cls)).items():
-        _add_rules(schema.get("properties", {}).get(name, {}), hint)
-    return schema
+def _properties(result: Json, core: Any) -> Iterator[tuple[str, Json]]:
+    """Yield the Python name of each field in pydantic's core schema of a class, with the field's part of `result`."""
+    while "schema" in core:  # the class and its validators wrap the fields
+        core = core["schema"]
+    fields = core.get("fields", {})
+    for name, field in fields.items() if isinstance(fields, dict) else ((each["name"], each) for each in fields):
+        key = alias if isinstance(alias := field.get("validation_alias"), str) else name
+        if key in result.get("properties", {}):
+            yield name, result["properties"][key]
+
+
+def _with_rules_of_fields(result: Json, core: Any) -> Json:
+    hints = field_hints(origin_of(core.get("cls", object)))
+    for name, part in _properties(result, core):
+        _add_rules(part, hints.get(name))
+    return result
 
 
 def _add_rules(schema: Json, hint: Any) -> None:
