@@ -17,12 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from informers.support import checked, make_trusted_directory, needs_extra
-from pysedna.testing.control_plane.binaries import (
-    ETCD_VERSION,
-    KUBERNETES_VERSION,
-    cache_directory,
-    is_program,
-)
+from pysedna.testing.control_plane.binaries import ETCD_VERSION, KUBERNETES_VERSION, cache_directory, is_program
 from pysedna.testing.control_plane.errors import InstallError
 from pysedna.testing.control_plane.settings import ASSETS, Settings
 

@@ -2,9 +2,7 @@
 
 from contextlib import suppress
 
-from informers import (
-    ApiError,
-)
+from informers import ApiError
 from pysedna.testing.convergence import states, survey
 from pysedna.testing.convergence.runner import Runner
 from pysedna.testing.convergence.scenario import Scenario, Violation

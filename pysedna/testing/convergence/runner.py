@@ -3,10 +3,7 @@
 from collections import Counter
 from contextlib import suppress
 
-from informers import (
-    InformersError,
-    ObjectKey,
-)
+from informers import InformersError, ObjectKey
 from informers.support import describe_exception
 from pysedna.controller import Cancelled, Controller, TemporaryError, TerminalError
 from pysedna.testing.convergence import states

@@ -3,12 +3,7 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from informers import (
-    ConflictError,
-    InformersError,
-    NotFoundError,
-    ObjectKey,
-)
+from informers import ConflictError, InformersError, NotFoundError, ObjectKey
 from pysedna.controller import Cancelled, Controller, TemporaryError, TerminalError
 from pysedna.testing.convergence.process import user_line
 from pysedna.testing.convergence.scenario import Fault, Raised, ScenarioRun, StepRecord

@@ -2,9 +2,7 @@
 
 from collections.abc import Sequence
 
-from informers import (
-    NotFoundError,
-)
+from informers import NotFoundError
 from informers.support import describe_exception
 from pysedna.controller import TemporaryError, TerminalError
 from pysedna.testing.convergence import states, survey

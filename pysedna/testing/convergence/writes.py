@@ -6,13 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from operator import itemgetter
 
-from informers import (
-    ApiError,
-    InvalidError,
-    ObjectKey,
-    RequestTimeout,
-    ServiceUnavailableError,
-)
+from informers import ApiError, InvalidError, ObjectKey, RequestTimeout, ServiceUnavailableError
 from informers.rest import Request
 from informers.support import describe_exception
 from pysedna.controller import Controller

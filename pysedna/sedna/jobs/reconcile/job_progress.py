@@ -19,16 +19,8 @@ from informers.kinds import POD
 from informers.objects import failure_message, unix_time
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import Job, Limits, limits_of
-from pysedna.sedna.jobs.children.pod_state import (
-    PodState,
-    is_active,
-    pod_problem,
-    pod_state,
-    restarts,
-)
-from pysedna.sedna.jobs.children.problems import (
-    Problem,
-)
+from pysedna.sedna.jobs.children.pod_state import PodState, is_active, pod_problem, pod_state, restarts
+from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.crashes import repeated_failure
 from pysedna.sedna.jobs.reconcile.evictions import FIRST_DELAY, MAX_DELAY
