@@ -16,7 +16,7 @@ Only if the new connection fails, or takes too long, is the member *unavailable*
 
 A member is not trusted, so it has a bounded share of the hub:
 
-- CPU time: members connect in turn, and a member whose attempts are expensive gets fewer of them.
+- CPU time: members connect in turn, and the pause after a failed attempt doubles.
 - Workers: a spare replaces each worker that a member keeps waiting, and no member holds more workers than there are.
 - Memory: each response and each list has a limit.
 """

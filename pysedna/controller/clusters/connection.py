@@ -1,8 +1,6 @@
 """`Connection`: a client of one member cluster, with its caches and the record of the writes that they may lack."""
 
-import math
 import threading
-import time
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -55,7 +53,6 @@ class Connection:
         self._client = overseen_client(client, Oversight(settings.max_bytes, count))
         self._prober = overseen_client(client, Oversight(_PROBE_BYTES, count))
         self._closed, self._users = threading.Event(), users
-        self._probing_since = math.inf
         self.requests = Requests(key, self._client, self._closed)
         self.caches: list[Cache] = []
         self.own_writes = OwnWrites(())
@@ -77,20 +74,15 @@ class Connection:
                 inside.reader.invalidate(cache.kind, None)
         return inside
 
-    def probe(self, timeout: float, *, doubts_login: bool) -> float:
-        """Return how many seconds the server takes to answer. Raise InformersError if it hangs, fails or rejects us.
+    def probe(self, timeout: float, *, doubts_login: bool) -> None:
+        """Raise InformersError if the server hangs, fails or rejects us.
 
         An API server rejects invalid credentials on every path. But everybody may read ``/livez``, and some proxies
         withhold it from all whom they do not know. So in doubt, the probe reads ``/api``, which needs a known user.
         """
-        began = self._probing_since = time.monotonic()
-        try:
-            with urgent():  # keeps its own connection, and does not wait for the client's rate limit
-                if not self._shows("/livez", timeout, unless=health.WITHHELD) or doubts_login:
-                    self._shows("/api", timeout, unless=health.BUSY)
-        finally:
-            self._probing_since = math.inf
-        return time.monotonic() - began
+        with urgent():  # keeps its own connection, and does not wait for the client's rate limit
+            if not self._shows("/livez", timeout, unless=health.WITHHELD) or doubts_login:
+                self._shows("/api", timeout, unless=health.BUSY)
 
     def _shows(self, path: str, timeout: float, *, unless: Collection[int]) -> bool:
         """Read a path. Return False if the answer has one of the statuses in `unless`, and raise any other error."""
@@ -101,10 +93,6 @@ class Connection:
                 raise
             return False
         return True
-
-    def is_probe_slow(self) -> bool:
-        """Return whether a probe is waiting for its answer longer than usual."""
-        return time.monotonic() > self._probing_since + health.SLOW_REQUEST
 
     def add_caches(self) -> None:
         """Create the caches, whose events queue keys. They are filled once `informers` is started."""

@@ -19,13 +19,12 @@ INTERVAL = 10.0  # between two probes
 HURRIED_INTERVAL = 2.0  # between two probes while a request is slow
 PAUSE = 1.0  # between a failed probe and the new connection
 CONNECT_TIMEOUT = 10.0  # for the first probe of a connection
+PROBE_TIMEOUT = 7.0  # for the later ones
 PATIENCE = 25.0  # after this long without a working connection, a member is unavailable, whatever it is waiting for
-RETRY = 5.0  # at least, between two connections that fail
+RETRY, LONGEST_RETRY = 5.0, 25.0  # between two connections that fail; the pause doubles
 HELD = 0.5  # a worker that has waited this long for a member is replaced
 SLOW_REQUEST = 1.0
-_SHORTEST_PROBE, _LONGEST_PROBE = 4.0, 7.0
 _STALE = 10.0  # a watch may fail for this long, for example while an API server restarts
-_LONGEST_RETRY = 25.0
 
 # The statuses that say nothing about the health of a server. It may shed any request, an administrator may forbid
 # ``/livez``, and a proxy may not forward that path.
@@ -44,23 +43,6 @@ class Reason(NamedTuple):
 
 
 NO_ANSWER = Reason("server", "the API server does not answer")
-
-
-def probe_timeout(first_probe: float) -> float:
-    """Return the timeout for the later probes of a connection, which is longer for a member that is far away.
-
-    :param first_probe: how many seconds the first probe took, including the TLS handshake
-    """
-    return min(max(2 * first_probe, _SHORTEST_PROBE), _LONGEST_PROBE)
-
-
-def retry_pause(cpu_seconds: float, failing: int) -> float:
-    """Return the seconds until the next connection, so that all failing members together take about a tenth of a core.
-
-    :param cpu_seconds: what the failed attempt has cost, for example to parse a huge Secret
-    :param failing: how many members are unavailable
-    """
-    return min(max(RETRY, 10 * cpu_seconds * failing), _LONGEST_RETRY)
 
 
 def reason_of(error: InformersError) -> Reason:

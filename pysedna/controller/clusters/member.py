@@ -39,10 +39,18 @@ class Member:
         """The open connection, even if it is not ready or its caches fail."""
         self.server = ""
         """The address of the server, or "" until `connect` has returned a client."""
+        self._retry = health.RETRY
         self._lock = threading.Lock()
         self._deadline, self._waits_for = math.inf, _CONNECT_HANGS  # see `check_deadline`
         self._is_stopped = self._is_hurried = False
         self._wake = threading.Event()
+
+    def next_pause(self) -> float:
+        """Return the seconds until the next attempt. Call this method once after each `run`."""
+        if self.state is None:  # the member was available until now
+            return health.PAUSE
+        pause, self._retry = self._retry, min(2 * self._retry, health.LONGEST_RETRY)
+        return pause
 
     def check_deadline(self, now: float) -> None:
         """Make the member unavailable if it has been connecting for too long. Its thread may be stuck, and goes on."""
@@ -88,7 +96,7 @@ class Member:
         if self._is_stopped:  # `stop` may have missed this connection
             return
         self._waits_for = health.NO_ANSWER
-        timeout = health.probe_timeout(connection.probe(health.CONNECT_TIMEOUT, doubts_login=True))
+        connection.probe(health.CONNECT_TIMEOUT, doubts_login=True)
         connection.add_caches()
         connection.informers.start()
         probed_at, (poll, longest_poll) = time.monotonic(), _POLL_SECONDS
@@ -100,14 +108,14 @@ class Member:
                 self._wake.clear()
             else:
                 connection.own_writes.prune()
-                connection.probe(timeout, doubts_login=not is_ready)
+                connection.probe(health.PROBE_TIMEOUT, doubts_login=not is_ready)
                 probed_at, self._is_hurried = time.monotonic(), False
 
     def _look_at_caches(self, connection: Connection, probed_at: float) -> bool:
         """Update the state, and return whether the caches are ready."""
         if (problem := connection.problem()) is None:
             if not (kind := connection.unready_kind()):
-                self._deadline = probed_at + health.PATIENCE
+                self._deadline, self._retry = probed_at + health.PATIENCE, health.RETRY
                 self._set_state(connection)
                 return True
             self._waits_for = Reason("list", f"the list of {kind} has not ended after {health.PATIENCE:g} seconds")

@@ -200,9 +200,7 @@ class Members:
             member.run()
         finally:
             with self._lock:
-                failing = sum(not isinstance(each.state, Connection) for each in self._members.values())
-                pause = health.PAUSE if member.state is None else health.retry_pause(time.thread_time(), failing)
-                self._turns.end_attempt(member, time.monotonic() + pause)
+                self._turns.end_attempt(member, time.monotonic() + member.next_pause())
                 self._begin_attempts()
 
     def _stop(self, member: Member) -> None:
@@ -243,18 +241,15 @@ class Members:
     def _release_workers(self, members: Sequence[Member]) -> None:
         """Look after the requests that wait for a member.
 
-        A slow request hurries the probes of its member, because a failed probe aborts the request. Members often hang
-        together, for example when a network is split, and each released worker would run into the next one. So if such
-        a probe is slow too, all probes are hurried. During a shutdown, there is no time for a probe, and a slow request
-        is given up.
+        A slow request hurries the probes of its member, because a failed probe aborts the request. During a shutdown,
+        there is no time for a probe, and a slow request is given up.
         """
         self._in_use = [each for member in members if (each := member.connection) and each.requests.older_than(0.0)]
         slow = {each for each in self._in_use if each.requests.older_than(health.SLOW_REQUEST)}
-        all_may_hang, is_stopping = any(each.is_probe_slow() for each in slow), self._phase.is_stopping()
-        for member in members if slow else ():
-            if is_stopping and member.connection in slow:
+        for member in members:
+            if member.connection in slow and self._phase.is_stopping():
                 member.stop()
-            elif all_may_hang or member.connection in slow:
+            elif member.connection in slow:
                 member.hurry()
         self._users.resume(self._is_still_busy)
 

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, cast
 from informers import Client, InformersError, ObjectKey, RequestError
 from informers.rest import Backend
 from informers.transport import Oversight, overseen
-from pysedna.controller.clusters.stalls import Stalls
+from pysedna.controller.clusters.stalls import Stalls, has_dry_run
 from pysedna.controller.errors import Cancelled, ClusterUnavailable
 from pysedna.controller.loop.attempt import Origin
 from pysedna.controller.loop.result import ClusterPending
@@ -26,16 +26,6 @@ class _Wrapper:
     def __getattr__(self, name: str) -> Any:
         attribute = getattr(self._backend, name)
         return partial(self._around, attribute) if name in _SENDING else attribute
-
-
-class _Refusing:
-    """A backend whose writes go through `Stalls`."""
-
-    def __init__(self, backend: Backend, stalls: Stalls, origin: Origin | None) -> None:
-        self._backend, self.call = backend, partial(stalls.call, backend, origin)
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._backend, name)
 
 
 def _wrapped(client: Client, around: Callable[..., object]) -> Client:
@@ -73,8 +63,7 @@ class Requests:
 
     def client(self, origin: Origin | None) -> Client:
         """Return a client for a reconcile, or for a task if `origin` is None."""
-        refusing = self._client.wrap(lambda backend: cast(Backend, _Refusing(backend, self._stalls, origin)))
-        return _wrapped(refusing, partial(self._send, origin))
+        return _wrapped(self._client, partial(self._send, origin))
 
     def older_than(self, seconds: float) -> list[Origin | None]:
         """Return the origin of each request that has been waiting for that long."""
@@ -89,6 +78,8 @@ class Requests:
         token = object()
         self._in_flight[token] = _InFlight(time.monotonic(), origin)
         try:
+            if args and has_dry_run(args[0]):
+                return self._stalls.write(method, origin, *args, **options)
             return method(*args, **options)
         except InformersError as error:
             if self._closed.is_set():

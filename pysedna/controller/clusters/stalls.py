@@ -9,27 +9,33 @@ webhooks and stores nothing.
 import logging
 import threading
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 
 import msgspec
 
 from informers import InformersError, ObjectKey, RequestError, RequestTimeout
 from informers.redaction import redact_record
-from informers.rest import Backend, Request
+from informers.rest import Request
 from pysedna.controller.clusters import health
 from pysedna.controller.loop.attempt import Origin
 
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
-_WITH_DRY_RUN = ("", "status", "scale")  # subresources
 
+type _Send = Callable[[Request, float | None], object]
 type _Target = tuple[str, ObjectKey]  # the resource and the key
+
+
+def has_dry_run(request: object) -> bool:
+    """Return whether `request` is a write that can be repeated as a dry run, unlike a command in a pod."""
+    return isinstance(request, Request) and request.is_write and request.subresource in ("", "status", "scale")
 
 
 @dataclass
 class _Stall:
     message: str
-    backend: Backend
+    send: _Send
     latest: tuple[Request, float | None]  # a write with its timeout
     origins: set[Origin | None]  # of all its writes; None stands for a task
 
@@ -51,10 +57,8 @@ class Stalls:
         self._lock = threading.Lock()
         self._stalls: dict[_Target, _Stall] = {}
 
-    def call(self, backend: Backend, origin: Origin | None, request: Request, timeout: float | None) -> bytes:
-        """Send a request, or raise RequestTimeout if it would hang. Its `origin` is then queued when it may work."""
-        if not (request.is_write and request.subresource in _WITH_DRY_RUN):
-            return backend.call(request, timeout)
+    def write(self, send: _Send, origin: Origin | None, request: Request, timeout: float | None) -> object:
+        """Send a write, or raise RequestTimeout if it would hang. Its `origin` is then queued when it may work."""
         target = resource, key = _target(request)
         with self._lock:
             if (stall := self._stalls.get(target)) is not None:
@@ -64,11 +68,11 @@ class Stalls:
                 raise RequestTimeout(text, verb=request.verb, resource=resource, key=request.key)
         began = time.monotonic()
         try:
-            return backend.call(request, timeout)
+            return send(request, timeout)
         except RequestError as error:
             if health.has_hung(error, time.monotonic() - began):
                 message = f"writes of {resource} {key} hang, for example at an admission webhook ({error.message})"
-                self._add(target, _Stall(message, backend, (request, timeout), {origin}))
+                self._add(target, _Stall(message, send, (request, timeout), {origin}))
             raise
 
     def _add(self, target: _Target, stall: _Stall) -> None:
@@ -83,7 +87,7 @@ class Stalls:
         while not self._closed.is_set():
             with self._lock:
                 target, stall = next(iter(self._stalls.items()))
-            hangs = _hangs(stall.backend, *stall.latest)
+            hangs = _hangs(stall.send, *stall.latest)
             with self._lock:
                 del self._stalls[target]
                 if hangs and stall.is_wanted():
@@ -98,10 +102,10 @@ class Stalls:
                 return
 
 
-def _hangs(backend: Backend, request: Request, timeout: float | None) -> bool:
+def _hangs(send: _Send, request: Request, timeout: float | None) -> bool:
     began = time.monotonic()
     try:
-        backend.call(request.as_dry_run(), timeout)
+        send(request.as_dry_run(), timeout)
     except InformersError as error:
         return health.has_hung(error, time.monotonic() - began)
     return False

@@ -11,7 +11,7 @@ def hub():
 
 @pytest.fixture
 def hasty(monkeypatch):
-    for name in ("INTERVAL", "PAUSE", "RETRY"):
+    for name in ("INTERVAL", "PAUSE", "RETRY", "LONGEST_RETRY"):
         monkeypatch.setattr(health, name, 0.05)
     monkeypatch.setattr(health, "CONNECT_TIMEOUT", 0.2)
-    monkeypatch.setattr(health, "probe_timeout", lambda first: 0.2)
+    monkeypatch.setattr(health, "PROBE_TIMEOUT", 0.2)

@@ -9,27 +9,29 @@ from informers import (
     ConfigError,
     ConnectionRefused,
     ConnectionReset,
+    Object,
     RequestTimeout,
     TlsError,
     UnauthorizedError,
 )
 from pysedna.controller.clusters import health
-
-
-@pytest.mark.parametrize(("first", "timeout"), [(0.01, 4), (2, 4), (3, 6), (9, 7)])
-def test_a_member_that_is_far_away_gets_more_time_for_its_probes(first, timeout):
-    assert health.probe_timeout(first) == timeout
+from pysedna.controller.clusters.member import Member
+from tests.controller.clusters.hubs import secret
 
 
 def test_a_hang_is_reported_within_30_seconds_but_not_before_a_second_connection_had_its_chance():
-    assert health.INTERVAL + health.probe_timeout(health.CONNECT_TIMEOUT) + health.PAUSE < health.PATIENCE < 30
+    assert health.INTERVAL + health.PROBE_TIMEOUT + health.PAUSE < health.PATIENCE < 30
 
 
-@pytest.mark.parametrize(
-    ("cpu_seconds", "failing", "pause"), [(0.005, 1, 5), (0.005, 100, 5), (0.005, 400, 20), (1.5, 1, 15), (1.5, 9, 25)]
-)
-def test_many_or_expensive_failures_are_repeated_less_often(cpu_seconds, failing, pause):
-    assert health.retry_pause(cpu_seconds, failing) == pytest.approx(pause)
+def test_the_pause_after_a_failed_attempt_doubles_up_to_a_limit():
+    def connect(secret):
+        raise ConfigError("the Secret has no kubeconfig")
+
+    member, pauses = Member(Object.from_dict(secret()), connect, lambda member: None), []
+    for _ in range(5):
+        member.run()
+        pauses.append(member.next_pause())
+    assert pauses == [5, 10, 20, 25, 25]
 
 
 @pytest.mark.parametrize(

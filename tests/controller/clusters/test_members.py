@@ -291,21 +291,15 @@ def test_a_removed_member_differs_from_an_unavailable_one_and_leaves_no_metrics(
         hub.expect("done")
 
 
-def test_one_slow_request_frees_the_worker_from_all_members_that_hang(hub, monkeypatch):
+def test_a_slow_request_to_a_member_that_hangs_is_aborted_before_the_next_regular_probe(hub, monkeypatch):
     monkeypatch.setattr(health, "INTERVAL", 10 * TIMEOUT)
-    monkeypatch.setattr(health, "probe_timeout", lambda first: 2.0)
+    monkeypatch.setattr(health, "PROBE_TIMEOUT", 0.2)
     monkeypatch.setattr(health, "SLOW_REQUEST", 0.0)
-    idle = hub.add_site("idle")
     with hub.running():
         hub.expect("done")
-        hub.expect("done", "idle")
-        hub.act, hub.edge.hangs, idle.hangs = write, {"probe", "apply"}, {"probe"}
+        hub.act, hub.edge.hangs = write, {"probe", "apply"}
         hub.controller.enqueue("default/edge")
         hub.expect("put off")
-        eventually(
-            lambda: idle.lines[0]() is None or idle.lines[0]().closed.is_set(),
-            "the member without requests was probed too",
-        )
 
 
 def test_a_slow_request_to_a_member_that_answers_its_probes_is_left_alone(hub, monkeypatch):

@@ -129,7 +129,7 @@ def webhook(impatient, request):
         info, body = ResourceInfo("v1", "ConfigMap", "configmaps"), json.dumps({"metadata": {"name": name}}).encode()
         request = Request(verb, info, "default", "" if verb == "create" else name, body=body)
         with suppress(RequestTimeout):
-            stalls.call(SimpleNamespace(call=call), origin, request, 30)
+            stalls.write(call, origin, request, 30)
 
     sent, closed, dry_run = [], threading.Event(), threading.Semaphore(0)
     stalls, verb = Stalls("edge", closed), request.param
@@ -190,7 +190,7 @@ def test_probes_do_not_wait_for_the_rate_limit_of_the_client(hub, hasty, monkeyp
         return clients[-1]
 
     monkeypatch.setattr(health, "CONNECT_TIMEOUT", TIMEOUT)
-    monkeypatch.setattr(health, "probe_timeout", lambda first: TIMEOUT)
+    monkeypatch.setattr(health, "PROBE_TIMEOUT", TIMEOUT)
     clients, traces = [], []
     with hub.running(connect):
         eventually(lambda: sum(trace.url.endswith("/livez") for trace in traces) > 5)
