@@ -12,8 +12,6 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-import msgspec
-
 from informers import InformersError, ObjectKey, RequestError, RequestTimeout
 from informers.redaction import redact_record
 from informers.rest import Request
@@ -24,7 +22,8 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 type _Send = Callable[[Request, float | None], object]
-type _Target = tuple[str, ObjectKey]  # the resource and the key
+# The resource and the key. A write without a name, as with generateName, is identified by the reconcile that sends it.
+type _Target = tuple[str, ObjectKey, Origin | None]
 
 
 def has_dry_run(request: object) -> bool:
@@ -59,7 +58,8 @@ class Stalls:
 
     def write(self, send: _Send, origin: Origin | None, request: Request, timeout: float | None) -> object:
         """Send a write, or raise RequestTimeout if it would hang. Its `origin` is then queued when it may work."""
-        target = resource, key = _target(request)
+        resource, key = request.resource, request.key or ObjectKey(request.namespace, "")
+        target = resource, key, None if key.name else origin
         with self._lock:
             if (stall := self._stalls.get(target)) is not None:
                 stall.latest = request, timeout  # its new content may be what the webhook can answer
@@ -95,7 +95,7 @@ class Stalls:
                     continue
                 is_last = not self._stalls
             if not hangs and not self._closed.is_set():
-                _log.info("%s: writes of %s %s no longer hang", self._name, *target)
+                _log.info("%s: writes of %s %s no longer hang", self._name, *target[:2])
             for origin in filter(None, stall.origins):
                 origin.queue.add(origin.key)
             if is_last:
@@ -109,11 +109,3 @@ def _hangs(send: _Send, request: Request, timeout: float | None) -> bool:
     except InformersError as error:
         return health.has_hung(error, time.monotonic() - began)
     return False
-
-
-def _target(request: Request) -> _Target:
-    name = request.name
-    if request.verb == "create" and not name:  # the name of a new object is not in the URL
-        metadata = msgspec.json.decode(request.body or b"{}").get("metadata", {})
-        name = metadata.get("name") or f"{metadata.get('generateName', '')}*"
-    return request.resource, ObjectKey(request.namespace, name)

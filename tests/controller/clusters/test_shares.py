@@ -112,7 +112,7 @@ def test_after_a_write_has_hung_writes_of_that_object_fail_at_once_until_a_dry_r
         hub.expect("done")
 
 
-@pytest.fixture(params=["patch", "create"])
+@pytest.fixture(params=["patch", "create", "generateName"])
 def webhook(impatient, request):
     """Writes through `Stalls` to a member where writes of "slow" hang. A dry run ends when `dry_run` is released."""
 
@@ -125,15 +125,18 @@ def webhook(impatient, request):
         if name == "slow":
             raise RequestTimeout("timed out")
 
-    def write(name, origin=None):
+    def write(name):
         info, body = ResourceInfo("v1", "ConfigMap", "configmaps"), json.dumps({"metadata": {"name": name}}).encode()
-        request = Request(verb, info, "default", "" if verb == "create" else name, body=body)
+        named = {"patch": {"name": name}, "create": {"about": ObjectKey("default", name)}, "generateName": {}}[way]
+        request = Request("patch" if way == "patch" else "create", info, "default", body=body, **named)
+        origin = Origin(queue, ObjectKey("default", name), objects.__contains__, 1)
         with suppress(RequestTimeout):
             stalls.write(call, origin, request, 30)
 
     sent, closed, dry_run = [], threading.Event(), threading.Semaphore(0)
-    stalls, verb = Stalls("edge", closed), request.param
-    yield SimpleNamespace(write=write, sent=sent, dry_run=dry_run)
+    stalls, way, queue = Stalls("edge", closed), request.param, WorkQueue()
+    objects = {ObjectKey("default", "slow")}  # of the hub
+    yield SimpleNamespace(write=write, sent=sent, dry_run=dry_run, objects=objects, queue=queue)
     closed.set()
     dry_run.release()
 
@@ -145,9 +148,10 @@ def test_only_an_object_whose_own_write_has_hung_is_held_back(webhook):
 
 
 def test_a_hanging_write_is_forgotten_when_the_hub_s_object_is_gone(webhook):
-    webhook.write("slow", Origin(queue := WorkQueue(), ObjectKey("default", "gone"), lambda key: False, 1))
+    webhook.write("slow")
+    webhook.objects.clear()
     webhook.dry_run.release()
-    queue.get(TIMEOUT)
+    webhook.queue.get(TIMEOUT)
     webhook.write("slow")
     assert webhook.sent == ["slow", "slow"]
 
