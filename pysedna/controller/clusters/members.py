@@ -154,8 +154,8 @@ class Members:
             member = Member(secret, self._new_connection, self._on_change)
             self._members[key] = member
             self._turns.add(member)
-            self._begin_attempts()
-            return member
+        self._begin_attempts()
+        return member
 
     def _new_connection(self, secret: Object) -> Connection | None:
         stand_in = self.stand_ins.get(secret.key)
@@ -178,22 +178,26 @@ class Members:
         self._users.queue(member.secret.key)
         with self._lock:
             self._turns.end_turn(member)
-            self._begin_attempts()
+        self._begin_attempts()
 
     # Turns
 
     def _begin_attempts(self) -> None:
-        """Let the members connect whose turn has come. The caller holds the lock."""
-        for member in self._turns.admit(now := time.monotonic()):
+        """Let the members connect whose turn has come."""
+        with self._lock:
+            admitted = self._turns.admit(now := time.monotonic())
+        for member in admitted:  # a start can take long, and reconciles need the lock meanwhile
             name = f"cluster {member.secret.key}"
             thread = threading.Thread(target=self._attempt, args=[member], name=name, daemon=True)
             try:
                 thread.start()
             except RuntimeError as error:
                 _log.warning("%s: cannot connect yet: %s", name, error)
-                self._turns.end_attempt(member, now + health.RETRY)
+                with self._lock:
+                    self._turns.end_attempt(member, now + health.RETRY)
             else:
-                self._threads.add(thread)
+                with self._lock:
+                    self._threads.add(thread)
 
     def _attempt(self, member: Member) -> None:
         try:
@@ -201,7 +205,7 @@ class Members:
         finally:
             with self._lock:
                 self._turns.end_attempt(member, time.monotonic() + member.next_pause())
-                self._begin_attempts()
+            self._begin_attempts()
 
     def _stop(self, member: Member) -> None:
         member.stop()
@@ -227,7 +231,7 @@ class Members:
                 members, now = [*self._members.copy().values()], time.monotonic()
                 with self._lock:
                     self._turns.advance(now)
-                    self._begin_attempts()
+                self._begin_attempts()
                 for member in members:
                     member.check_deadline(now)
                 self._release_workers(members)
