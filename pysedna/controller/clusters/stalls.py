@@ -9,6 +9,7 @@ webhooks and stores nothing.
 import logging
 import threading
 import time
+from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -54,7 +55,7 @@ class Stalls:
     def __init__(self, name: str, closed: threading.Event) -> None:
         self._name, self._closed = name, closed
         self._lock = threading.Lock()
-        self._stalls: dict[_Target, _Stall] = {}
+        self._stalls: OrderedDict[_Target, _Stall] = OrderedDict()
 
     def write(self, send: _Send, origin: Origin | None, request: Request, timeout: float | None) -> object:
         """Send a write, or raise RequestTimeout if it would hang. Its `origin` is then queued when it may work."""
@@ -62,7 +63,9 @@ class Stalls:
         target = resource, key, None if key.name else origin
         with self._lock:
             if (stall := self._stalls.get(target)) is not None:
-                stall.latest = request, timeout  # its new content may be what the webhook can answer
+                if request != stall.latest[0]:  # the edit may be the repair, so try it next
+                    stall.latest = request, timeout
+                    self._stalls.move_to_end(target, last=False)
                 stall.origins.add(origin)
                 text = f"not sent: {stall.message}"
                 raise RequestTimeout(text, verb=request.verb, resource=resource, key=request.key)
@@ -87,12 +90,12 @@ class Stalls:
         while not self._closed.is_set():
             with self._lock:
                 target, stall = next(iter(self._stalls.items()))
+                self._stalls.move_to_end(target)
             hangs = _hangs(stall.send, *stall.latest)
             with self._lock:
-                del self._stalls[target]
                 if hangs and stall.is_wanted():
-                    self._stalls[target] = stall  # at the end of the line
                     continue
+                del self._stalls[target]
                 is_last = not self._stalls
             if not hangs and not self._closed.is_set():
                 _log.info("%s: writes of %s %s no longer hang", self._name, *target[:2])

@@ -4,6 +4,7 @@ import json
 import threading
 from contextlib import suppress
 from functools import partial
+from queue import SimpleQueue
 from types import SimpleNamespace
 
 import pytest
@@ -119,14 +120,18 @@ def webhook(impatient, request):
     def call(request, timeout):
         name = json.loads(request.body)["metadata"]["name"]
         if "dryRun" in request.query:
+            tried.put(name)
             assert dry_run.acquire(timeout=TIMEOUT)
         else:
             sent.append(name)
-        if name == "slow":
+        if name.startswith("slow"):
             raise RequestTimeout("timed out")
 
-    def write(name):
-        info, body = ResourceInfo("v1", "ConfigMap", "configmaps"), json.dumps({"metadata": {"name": name}}).encode()
+    def write(name, **fields):
+        info, body = (
+            ResourceInfo("v1", "ConfigMap", "configmaps"),
+            json.dumps({"metadata": {"name": name}, **fields}).encode(),
+        )
         named = {"patch": {"name": name}, "create": {"about": ObjectKey("default", name)}, "generateName": {}}[way]
         request = Request("patch" if way == "patch" else "create", info, "default", body=body, **named)
         origin = Origin(queue, ObjectKey("default", name), objects.__contains__, 1)
@@ -135,8 +140,9 @@ def webhook(impatient, request):
 
     sent, closed, dry_run = [], threading.Event(), threading.Semaphore(0)
     stalls, way, queue = Stalls("edge", closed), request.param, WorkQueue()
-    objects = {ObjectKey("default", "slow")}  # of the hub
-    yield SimpleNamespace(write=write, sent=sent, dry_run=dry_run, objects=objects, queue=queue)
+    tried = SimpleQueue()
+    objects = {ObjectKey("default", name) for name in ("slow", "slow-2", "slow-3")}  # of the hub
+    yield SimpleNamespace(write=write, sent=sent, dry_run=dry_run, objects=objects, queue=queue, tried=tried)
     closed.set()
     dry_run.release()
 
@@ -145,6 +151,16 @@ def test_only_an_object_whose_own_write_has_hung_is_held_back(webhook):
     for name in ("slow", "healthy", "slow", "healthy"):
         webhook.write(name)
     assert webhook.sent == ["slow", "healthy", "healthy"]
+
+
+@pytest.mark.parametrize("edited", ["slow", "slow-3"])
+def test_an_edited_object_is_tried_before_the_others_that_hang(webhook, edited):
+    for name in ("slow", "slow-2", "slow-3"):
+        webhook.write(name)
+    assert webhook.tried.get(timeout=TIMEOUT) == "slow"
+    webhook.write(edited, data={"corrected": "yes"})
+    webhook.dry_run.release()
+    assert webhook.tried.get(timeout=TIMEOUT) == edited
 
 
 def test_a_hanging_write_is_forgotten_when_the_hub_s_object_is_gone(webhook):
