@@ -10,6 +10,8 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
+from api_servers import api_servers
+from load_balancer import load_balancer
 from process import TIMEOUT, Process
 from programs import PEERS
 from report import Figures, Table
@@ -33,6 +35,7 @@ leads to the one API server, which shares the cores with the hub. Each member ca
 - *Two cores* and *one core*: the time from the election until all members are available, and how many were dropped
   on the way. Then the share of a core, the memory and the open files of the idle hub, and the time to connect again
   after all Secrets have changed.
+- *Gateway restarts*: haproxy closes the connections of all members at once, and the hub has one core.
 - *Dead members*: the time from the election until one healthy member is available, behind {members} that accept a
   connection and never answer.
 - *Writes that hang*: {hanging} members answer their probes, but an admission webhook never answers for the
@@ -48,6 +51,7 @@ def compare(setting: Setting) -> Table:
     rows = {
         "two cores": partial(connect, fleet, count, cores=2),
         "one core": partial(connect, fleet, count, cores=1),
+        "gateway restarts": partial(behind_restarting_gateway, fleet, count),
         "dead members": partial(behind_dead_members, fleet, count),
         "writes that hang": partial(beside_hanging_writes, fleet),
     }
@@ -135,15 +139,41 @@ def connect(fleet: Fleet, count: int, *, cores: int) -> Figures:
         began = time.monotonic()
         fleet.set_members(names, f"{fleet.good}\n")
         hub.wait_until(lambda: hub.log().count("connected to") >= 2 * count, "all members had connected again")
-        rotation, dropped = time.monotonic() - began, len(re.findall("connecting again|unavailable:", hub.log()))
-    return {"connect, s": connecting, "dropped": dropped, **idle, "all rotate, s": rotation}
+        return {"connect, s": connecting, "dropped": dropped(hub), **idle, "all rotate, s": time.monotonic() - began}
+
+
+def dropped(hub: Process) -> int:
+    """Return how often the hub has given up a member's connection."""
+    return len(re.findall("connecting again|unavailable:", hub.log()))
+
+
+def behind_restarting_gateway(fleet: Fleet, count: int) -> Figures:
+    """Cut the connections of all members, which makes their watches and probes connect again."""
+    setting = fleet.setting
+    fleet.clear()
+    with (
+        api_servers(setting.cluster, 1) as servers,
+        load_balancer(setting.programs.haproxy, setting.cluster, servers) as gateway,
+    ):
+        fleet.set_members([f"member-{number}" for number in range(count)], through(gateway.port, fleet.good))
+        with fleet.elected_hub(cores=1) as hub:
+            hub.wait_until(lambda: hub.log().count("connected to") >= count, "all members had connected")
+            gateway.cut_connections()
+            end = time.monotonic() + (0.1 if setting.quick else IDLE_SECONDS)
+            hub.wait_until(lambda: time.monotonic() > end, "its members had been probed again")
+            return {"dropped": dropped(hub)}
+
+
+def through(port: int, kubeconfig: str) -> str:
+    """Return the text of a kubeconfig with another port of the server."""
+    return re.sub(r"https://127\.0\.0\.1:\d+", f"https://127.0.0.1:{port}", kubeconfig)
 
 
 def behind_dead_members(fleet: Fleet, count: int) -> Figures:
     """Elect a hub whose only healthy member is the last in line."""
     fleet.clear()
     with socket.create_server(("127.0.0.1", 0), backlog=2 * count) as silent:
-        dead = re.sub(r"https://127\.0\.0\.1:\d+", f"https://127.0.0.1:{silent.getsockname()[1]}", fleet.good)
+        dead = through(silent.getsockname()[1], fleet.good)
         fleet.set_members([f"dead-{number}" for number in range(count)], dead)
         fleet.set_members(["healthy"], fleet.good)
         with fleet.elected_hub() as hub:

@@ -71,6 +71,11 @@ class LoadBalancer:
             self._command(f"set server api/{server.name} state ready")
         wait_until(lambda: all(map(self.is_up, self.servers)), "the load balancer used all servers again")
 
+    def cut_connections(self) -> None:
+        """Close all open connections, as a restart of the load balancer does."""
+        for server in self.servers:
+            self._command(f"shutdown sessions server api/{server.name}")
+
     def _statistics(self, server: ApiServer) -> dict[str, str]:
         rows = csv.DictReader(self._command("show stat").splitlines())
         return next(row for row in rows if row["svname"] == server.name)

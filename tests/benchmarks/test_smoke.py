@@ -59,7 +59,7 @@ def test_a_table_has_the_figures_that_the_page_shows(setting: Setting, name: str
 def test_a_hub_is_measured_with_dead_members_and_behind_a_dead_webhook(setting: Setting) -> None:
     table = TABLES["hub"](setting)
     assert not table.failed, table.markdown()
-    assert len(table.rounds) == 4
+    assert table.missing.keys() <= {"gateway restarts"}  # which needs haproxy
 
 
 def test_only_the_official_elector_keeps_working_on_a_silent_connection(setting: Setting) -> None:

@@ -7,6 +7,7 @@
 - `connection` is a client of a member with its caches. It lives until a probe fails or the Secret changes.
 - `requests` is what a reconcile sends through that client, and `stalls` holds back the writes that hang.
 - `health` has the rules for probes and caches, and `turns` those for who may connect next. Neither does I/O.
+- `gate` spreads out the requests of probes and caches if all members need one at the same moment.
 - `metrics` reports which members are available, and counts their requests.
 - `stand_ins` replaces members in the test tools.
 

@@ -2,13 +2,14 @@
 
 import threading
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from informers import ApiError, Client, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
 from informers.metrics import InformerMetricsProvider
 from informers.transport import Oversight, urgent
 from pysedna.controller.clusters import health
+from pysedna.controller.clusters.gate import Gate
 from pysedna.controller.clusters.health import Reason
 from pysedna.controller.clusters.metrics import RequestCounter
 from pysedna.controller.clusters.requests import Requests, overseen_client
@@ -37,6 +38,7 @@ class Settings:
     metrics: InformerMetricsProvider
     request_counter: RequestCounter
     reflector_config: ReflectorConfig | None
+    gate: Gate = field(default_factory=Gate)
 
 
 class Connection:
@@ -51,13 +53,13 @@ class Connection:
         self.key, self.server, self._settings, self._is_borrowed = key, client.server, settings, is_borrowed
         count = settings.request_counter.hook_for(client)
         self._client = overseen_client(client, Oversight(settings.max_bytes, count))
-        self._prober = overseen_client(client, Oversight(_PROBE_BYTES, count))
+        self._prober = overseen_client(client, Oversight(_PROBE_BYTES, count), settings.gate)
         self._closed, self._users = threading.Event(), users
         self.requests = Requests(key, self._client, self._closed)
         self.caches: list[Cache] = []
         self.own_writes = OwnWrites(())
         self.informers = SharedInformerFactory(
-            self._client,
+            overseen_client(client, Oversight(settings.max_bytes, count), settings.gate),
             metrics=settings.metrics,
             reflector_config=replace(settings.reflector_config or ReflectorConfig(), max_list_bytes=settings.max_bytes),
             prefix=f"cluster {key}: ",

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, cast
 from informers import Client, InformersError, ObjectKey, RequestError
 from informers.rest import Backend
 from informers.transport import Oversight, overseen
+from pysedna.controller.clusters.gate import Gate
 from pysedna.controller.clusters.stalls import Stalls, has_dry_run
 from pysedna.controller.errors import Cancelled, ClusterUnavailable
 from pysedna.controller.loop.attempt import Origin
@@ -32,10 +33,12 @@ def _wrapped(client: Client, around: Callable[..., object]) -> Client:
     return client.wrap(lambda backend: cast(Backend, _Wrapper(backend, around)))
 
 
-def overseen_client(client: Client, oversight: Oversight) -> Client:
-    """Return a client to whose requests `oversight` applies."""
+def overseen_client(client: Client, oversight: Oversight, gate: Gate | None = None) -> Client:
+    """Return a client to whose requests `oversight` applies, and which pass `gate` before they are sent."""
 
     def send(method: Callable[..., object], *args: Any, **options: Any) -> object:
+        if gate is not None:
+            gate.pass_through()
         with overseen(oversight):
             return method(*args, **options)
 
