@@ -47,9 +47,9 @@ def test_the_words_of_the_readme_agree_with_the_figures():
 
     prose = re.sub(r"^\|.*|\]\(.*?\)", "", SPEED, flags=re.MULTILINE)
     assert not re.search(r"\d", prose), "a figure belongs in a table, where it is compared"
-    assert "less CPU time than controller-runtime" in prose
-    assert ratio("pysedna, informers") < 0.9
-    assert "about level with plain client-go" in prose
-    assert 0.75 < ratio("pysedna, informers", "client-go") < 1.25
-    assert "about twice" in prose
-    assert round(ratio("pysedna")) == 2
+    assert "about as much CPU time as controller-runtime" in prose
+    assert 0.75 < ratio("pysedna, informers") < 1.25
+    assert "two to three times as much" in prose
+    assert 2 <= ratio("pysedna") <= 3
+    assert "less than kopf and cloudcoil" in prose
+    assert max(ratio("pysedna", "kopf"), ratio("pysedna", "cloudcoil, cache first")) < 0.9
