@@ -18,6 +18,7 @@ from informers import Json, Object
 from pysedna.controller.children.model import tracking
 from pysedna.controller.children.model.desired import Desired
 from pysedna.controller.children.rules import fields
+from pysedna.controller.children.rules.parts import Parts
 
 type Path = tuple[str | int, ...]  # such as ("spec", "containers", 0)
 
@@ -58,10 +59,10 @@ def with_admitted_values(desired: Desired, stored: Object, manager: str) -> Json
             return present if path in same and value != {} and not is_drift else value
         if not isinstance(value, dict | list):
             return value
-        result = value.copy()
+        result, parts = value.copy(), Parts(present)
         for step, member in fields.members(value, ours):
             others = (theirs or {}).get(member)
-            result[step] = merge(value[step], fields.part_of(present, member), ours.get(member), others, (*path, step))
+            result[step] = merge(value[step], parts.get(member), ours.get(member), others, (*path, step))
         return result
 
     same, child = unchanged(desired, stored), stored.to_dict()

@@ -17,6 +17,7 @@ import msgspec
 
 from informers import Json
 from informers.objects import unix_time
+from pysedna.controller.children.rules.parts import Parts
 
 type Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
 
@@ -54,7 +55,8 @@ def members(value: Json | list[Any], fields: Json) -> list[tuple[Any, str]]:
     """
     if isinstance(value, dict):
         return [(name, f"f:{name}") for name in value]
-    return [(value.index(item), member) for member in fields if (item := part_of(value, member)) is not None]
+    items = Parts(value)
+    return [(position, member) for member in fields if (position := items.position(member)) is not None]
 
 
 def after_apply(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
@@ -66,9 +68,9 @@ def after_apply(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
     known = [member for member in ours | theirs if member != "."]
     if not known or type(stored) is not type(manifest):
         return manifest  # a scalar, or a list or map that is replaced whole
-    result = manifest.copy()
+    result, desired, present = manifest.copy(), Parts(manifest), Parts(stored)
     for step, member in members(manifest, ours | theirs):
-        part = part_of(stored, member)
+        part = present.get(member)
         result[step] = after_apply(part, manifest[step], ours.get(member, {}), theirs.get(member, {}))
     # A field that the manifest lacks is removed only if the applier manages it, and no other manager does.
     if isinstance(stored, dict):
@@ -82,8 +84,8 @@ def after_apply(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
                     value if is_shared_whole else after_apply(value, type(value)(), ours[member], theirs[member])
                 )
         return result
-    replaced = [part_of(stored, member) for member in known if member not in theirs or part_of(manifest, member)]
-    foreign = [part_of(stored, member) for member in theirs]
+    replaced = [present.get(member) for member in known if member not in theirs or desired.get(member)]
+    foreign = [present.get(member) for member in theirs]
     # To match a stored list item with an item of the manifest, we need the list's merge key. managedFields show that
     # key only for items that have a field manager. For the other items, assume the key "name", which most lists use.
     names = {item.get("name") for item in manifest if isinstance(item, dict)} - {None}
@@ -130,11 +132,12 @@ def lost(manifest: Any, fields: Mapping[str, Any] | None, stored: Any) -> Path |
         members = [member for member in fields if member != "."]
         if len(members) != len(manifest):
             return ()
+        desired_items, stored_items = Parts(manifest), Parts(stored)
         for member in members:
             if member.startswith("k:"):
-                if (item := part_of(manifest, member)) is None:
+                if (item := desired_items.get(member)) is None:
                     return ()
-                if (path := lost(item, fields[member], part_of(stored or [], member))) is not None:
+                if (path := lost(item, fields[member], stored_items.get(member))) is not None:
                     return (member, *path)
     return None
 
@@ -271,19 +274,20 @@ def _claim_replacements(manifest: Any, ours: Json, theirs: Json, stored: Any) ->
     assume that the added entries have replaced the missing one. For example, a user has changed our port 80 to 8080.
     The added entries are moved from `theirs` to `ours`, which are both FieldsV1 sets.
     """
+    desired, present = Parts(manifest), Parts(stored)
     if isinstance(manifest, dict) and isinstance(stored, dict):
         lacks = any(name not in stored and f"f:{name}" not in ours for name, value in manifest.items() if value != [])
     elif isinstance(manifest, list) and isinstance(stored, list):
-        lacks = sum(part_of(manifest, member) is not None for member in ours) < len(manifest)
+        lacks = sum(desired.get(member) is not None for member in ours) < len(manifest)
     else:
         return
     for member in theirs.keys() - {".", "f:metadata"}:
-        if (part := part_of(manifest, member)) is not None:
+        if (part := desired.get(member)) is not None:
             below = ours.get(member, {})
-            _claim_replacements(part, below, theirs[member], part_of(stored, member))
+            _claim_replacements(part, below, theirs[member], present.get(member))
             if below:
                 ours[member] = below
-        elif lacks and not _is_separate_item(part_of(stored, member), manifest):
+        elif lacks and not _is_separate_item(present.get(member), manifest):
             ours[member] = theirs.pop(member)
 
 
@@ -327,8 +331,9 @@ def _has(entry: Json, path: Path) -> bool:
 
 def _shares(value: Any, fields: Json) -> bool:
     """Return whether a field manager with the FieldsV1 set `fields` has set a field or created a map in `value`."""
+    parts = Parts(value)
     for member, below in fields.items():
-        part = part_of(value, member)
+        part = parts.get(member)
         created = "." in below and member not in ("f:labels", "f:annotations")
         if part is not None and (not below or created or _shares(part, below)):
             return True
@@ -340,10 +345,10 @@ def _desired_fields(value: Any, fields: Json, stored: Any) -> Json:
 
     A field whose `stored` value differs from `value` is left out, so that `lost` reports the field as drift.
     """
-    result = {}
+    result, desired_parts, stored_parts = {}, Parts(value), Parts(stored)
     for member, below in fields.items():
-        if (part := part_of(value, member)) is not None:
-            present = part_of(stored, member)
+        if (part := desired_parts.get(member)) is not None:
+            present = stored_parts.get(member)
             inner: Json = _desired_fields(part, below, present) | ({".": {}} if member.startswith("k:") else {})
             if inner or (not below and part == present):
                 result[member] = inner
@@ -371,19 +376,3 @@ def _add(fields: Json, more: Json) -> None:
 
 def _item_name(member: str) -> str:
     return ",".join(map(str, msgspec.json.decode(member[2:]).values()))
-
-
-def part_of(value: object, member: str) -> Any:
-    """Return the field or list item of `value` that a FieldsV1 key such as "f:spec" refers to, or None."""
-    prefix, _, text = member.partition(":")
-    if isinstance(value, dict):
-        return value.get(text) if prefix == "f" else None
-    if prefix not in ("k", "v") or not isinstance(value, list):
-        return None
-    key = msgspec.json.decode(text)
-    if prefix == "v":
-        return key if key in value else None
-    # A list item is identified by its merge key, such as the number and the protocol of a port. A manifest may omit a
-    # key field that has a default, such as the protocol. So let an omitted field match any value.
-    matches = [item for item in value if all(item.get(name, part) == part for name, part in key.items())]
-    return max(matches, key=lambda item: len(item.keys() & key.keys()), default=None)
