@@ -14,8 +14,6 @@ type Request = tuple[Verb, ChildId]
 class FailedWrite:
     """A write that has failed and will be tried again, see `Children.failed_writes`.
 
-    This class is **provisional**.
-
     :param verb: "create", "update" or "delete"
     :param kind: the kind of the child, such as "Pod"
     :param key: the key of the child

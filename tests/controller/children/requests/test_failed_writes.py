@@ -14,7 +14,7 @@ from pysedna.controller.children.model.tracking import ChildId, Owner
 from pysedna.controller.children.state.retries import Retries
 from pysedna.controller.loop.client.request_pool import one_by_one
 from pysedna.testing import FakeClient
-from tests.controller.children.apps import APP, MAP, SECRET, App, Json, child, condition, naming
+from tests.controller.children.apps import APP, JOB, MAP, SECRET, App, Json, child, condition, job, naming
 from tests.controller.children.program import Programs
 from workqueue.testing import FakeClock
 
@@ -46,6 +46,19 @@ def test_a_refused_child_is_returned_and_the_reconcile_goes_on() -> None:
         app.reconcile(reconcile, SECRET, MAP)
     assert app.get().to_dict()["status"]["refused"] == ["create Secret default/a"]
     assert app.get(MAP) is not None
+
+
+def test_ready_gives_the_reason_of_a_refusal_although_an_earlier_child_is_still_starting() -> None:
+    client = FakeClient(kinds=[APP])
+    app = App(client)
+
+    def reconcile(obj: Json, context: Context) -> None:
+        context.apply_children([job(), child(MAP)], check=False)
+
+    client.fail_next("patch", "ConfigMap", ForbiddenError("exceeded quota: gpus"))
+    with pytest.raises(TemporaryError):
+        app.reconcile(reconcile, JOB, MAP)
+    assert "exceeded quota: gpus" in condition(app.get())["message"]
 
 
 def test_the_delay_doubles_up_to_a_minute_and_no_write_is_sent_meanwhile() -> None:
