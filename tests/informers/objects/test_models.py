@@ -96,16 +96,22 @@ def test_a_typed_lister_shares_the_cache_and_returns_copies():
         assert len(factory.informers()) == 1
 
 
-@pytest.mark.parametrize(
-    ("verb", "options"), [("replace", {}), ("replace", {"unconditional": True}), ("apply", {"field_manager": "test"})]
-)
-def test_a_write_keeps_the_fields_that_the_model_does_not_know(model, verb, options):
+@pytest.mark.parametrize("unconditional", [False, True])
+def test_replace_keeps_the_fields_that_the_model_does_not_know(model, unconditional):
     client = FakeClient()
     expected = client.resource("v1", "Pod").apply(POD, field_manager="test").to_dict()["spec"]
     pod = client.resource(model).get(KEY)
     pod.spec.containers[1].image = expected["containers"][1]["image"] = "new"
-    getattr(client.resource(model), verb)(pod, **options)
+    client.resource(model).replace(pod, unconditional=unconditional)
     assert client.stored("v1", "Pod")[0]["spec"] == expected
+
+
+def test_apply_rejects_an_object_that_was_read_from_the_server(model):
+    client = FakeClient(POD)
+    for pods in (client.resource(model), client.resource("v1", "Pod")):
+        with pytest.raises(ValueError, match="Use replace or patch"):
+            pods.apply(pods.get(KEY), field_manager="test")
+    assert not client.writes
 
 
 def test_a_stale_model_conflicts_unless_the_write_is_unconditional():
