@@ -55,6 +55,7 @@ def call_and_prune(
         if children.has_failed_with(error):
             children.prune(find_ending())
         raise
+    children.after_function()
     return result, children.prune(find_ending()) if children.is_complete else None
 
 

@@ -82,5 +82,5 @@ def test_a_stateful_set_that_stays_after_an_opt_out_keeps_what_its_pods_use_and_
 def test_finalize_can_prune_a_stateful_set_whose_claims_go_with_the_deleted_owner(app):
     app.reconcile(naming([database("Delete")]), STATEFUL_SET, finalize=naming([]))
     app.client.resource(APP).delete(app.key)
-    app.reconcile(naming([database("Delete")]), STATEFUL_SET, finalize=naming([]))
+    app.reconcile(naming([database("Delete")]), STATEFUL_SET, finalize=lambda obj, context: context.delete_children())
     assert not app.get(STATEFUL_SET)
