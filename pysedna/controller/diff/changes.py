@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
+from difflib import SequenceMatcher
 from typing import Any, Literal
 
 from informers import Json
@@ -12,7 +13,7 @@ from pysedna.controller.diff.recording import RecordedObject
 
 type Redact = Callable[[str], str]
 
-_HIDDEN = "(hidden)"
+_HIDDEN, _CHANGED = "(hidden)", "  (the redacted part has changed)"
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid", "job-name", "batch.kubernetes.io/job-name")
 
@@ -147,13 +148,40 @@ def _hide(child: ChildId, field: FieldChange, redact: Redact) -> FieldChange:
         ("data", "stringData", "metadata.annotations")
     )
 
-    def hide(value: Any) -> Any:
+    old_lines: dict[str, set[str]] = {}  # what each line that is shown stands for
+
+    def show_old(text: str) -> str:
+        for line, original in (lines := _redacted_lines(text, redact)):
+            old_lines.setdefault(line, set()).add(original)
+        return "\n".join(line for line, _ in lines)
+
+    def show_new(text: str) -> str:
+        """Mark a line that has changed, but looks like an old line. A diff would leave it out."""
+        return "\n".join(
+            line + _CHANGED if line in old_lines and original not in old_lines[line] else line
+            for line, original in _redacted_lines(text, redact)
+        )
+
+    def hide(value: Any, show: Redact) -> Any:
         if isinstance(value, dict):
-            return {redact(name): hide(item) for name, item in value.items()}
+            return {redact(name): hide(item, show) for name, item in value.items()}
         if isinstance(value, list):
-            return [*map(hide, value)]
+            return [hide(item, show) for item in value]
         if is_secret and value is not None:
             return _HIDDEN
-        return redact(value) if isinstance(value, str) else value
+        return show(value) if isinstance(value, str) else value
 
-    return FieldChange(redact(field.path), hide(field.old), hide(field.new))
+    return FieldChange(redact(field.path), hide(field.old, show_old), hide(field.new, show_new))
+
+
+def _redacted_lines(text: str, redact: Redact) -> list[tuple[str, str]]:
+    """Pair each line of the redacted text with the part of `text` that it stands for, which may have several lines."""
+    shown, original = redact(text).split("\n"), text.split("\n")
+    if len(shown) == len(original):
+        return [*zip(shown, original, strict=True)]
+    blocks = SequenceMatcher(a=shown, b=original).get_opcodes()
+    return [
+        (line, line if tag == "equal" else "\n".join(original[begin:end]))
+        for tag, first, last, begin, end in blocks
+        for line in shown[first:last]
+    ]

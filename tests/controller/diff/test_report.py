@@ -6,6 +6,7 @@ import click
 import pytest
 
 from informers import ObjectKey
+from informers.redaction import redact
 from pysedna.cli.operator.diff import render
 from pysedna.controller.children.model.tracking import ChildId
 from pysedna.controller.children.rules.fields import after_apply
@@ -39,6 +40,20 @@ def test_a_secret_shows_only_its_keys_even_in_its_annotations(before: Any) -> No
     after = {"metadata": {"name": "a", "annotations": copies}, "data": {"pin": "hunter"}, "stringData": {"b": "hunter"}}
     text = repr(change_of(ChildId("", "Secret", KEY), RecordedObject(before, after), str))
     assert "pin" in text
+    assert "hunter" not in text
+
+
+@pytest.mark.parametrize("join", ["\n".join, list], ids=["a file", "a list"])
+@pytest.mark.parametrize(
+    "line", ["db = postgresql://db/shop?sslmode={}", "-----BEGIN PRIVATE KEY-----\n{}\n-----END PRIVATE KEY-----"]
+)
+@pytest.mark.parametrize(("new", "marks"), [("hunter2", 1), ("hunter1", 0)], ids=["changed", "unchanged"])
+def test_a_line_is_marked_if_its_redacted_part_has_changed(join: Any, line: str, new: str, marks: int) -> None:
+    before, after = (
+        {"data": {"a": join([f"n = {n}", line.format(value)])}} for n, value in enumerate(["hunter1", new])
+    )
+    text = repr(change_of(ChildId("", "ConfigMap", KEY), RecordedObject(before, after), redact))
+    assert text.count("the redacted part has changed") == marks
     assert "hunter" not in text
 
 
