@@ -3,14 +3,19 @@
 import asyncio
 import socket
 import subprocess
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
+from functools import partial
 from http.client import HTTPConnection
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
+from unittest import mock
 
+import psycopg
 import pytest
 
 from informers import Client
@@ -80,6 +85,37 @@ def test_a_connection_fails_the_check_with_the_call_and_both_remedies(
         check(lambda app, context: call(address))
     assert not was_reached(server)
     connect(address)  # the guard ends with the check
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        pytest.param(lambda address: psycopg.connect(address), id="of the module"),
+        pytest.param(psycopg.connect, id="imported earlier"),
+        pytest.param(lambda address: asyncio.run(psycopg.AsyncConnection.connect(address)), id="async"),
+    ],
+)
+def test_connect_of_a_compiled_client_fails_the_check(server: socket.socket, call: Callable[[str], None]) -> None:
+    address = f"host=127.0.0.1 port={server.getsockname()[1]} connect_timeout=2"
+    with pytest.raises(AssertionError, match="connect with psycopg"):
+        check(lambda app, context: call(address))
+    assert not was_reached(server)
+
+
+def test_a_connect_without_python_code_fails_the_check(monkeypatch: pytest.MonkeyPatch) -> None:
+    calls: list[str] = []
+    pyodbc = SimpleNamespace(connect=partial(calls.append))
+    pyodbc.connect.__module__ = "pyodbc"
+    monkeypatch.setitem(sys.modules, "pyodbc", pyodbc)
+    with pytest.raises(AssertionError, match="connect with pyodbc"):
+        check(lambda app, context: pyodbc.connect("DSN=shop"))
+    assert not calls
+
+
+def test_a_fake_of_a_compiled_client_passes() -> None:
+    with mock.patch("psycopg.connect") as fake:
+        check(lambda app, context: psycopg.connect() and None)
+    assert fake.called
 
 
 def test_setup_is_guarded_too(server: socket.socket) -> None:

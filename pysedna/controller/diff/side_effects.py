@@ -21,7 +21,7 @@ PROGRAMS: Mapping[str, tuple[int | None, int | None]] = {
 """The events that start a program, each with the indexes of the command line and the environment in its arguments."""
 
 # Nothing tells from outside whether compiled code is going to connect, so we list the packages whose purpose that is.
-_COMPILED_CLIENTS = frozenset(
+COMPILED_CLIENTS = frozenset(
     {
         *("MySQLdb", "_mysql_connector", "mariadb", "psqlpy", "psycopg", "psycopg2"),
         *("cx_Oracle", "hdbcli", "ibm_db", "mssql_python", "oracledb", "pymssql", "pyodbc"),
@@ -35,7 +35,7 @@ _COMPILED_CLIENTS = frozenset(
 def compiled_client(event: str, arguments: tuple[Any, ...]) -> str | None:
     """Return the name of a package that connects from compiled code, if the event imports that package."""
     package = arguments[0].partition(".")[0] if event == "import" else None
-    return package if package in _COMPILED_CLIENTS else None
+    return package if package in COMPILED_CLIENTS else None
 
 
 def describe_address(address: object) -> str:

@@ -15,8 +15,10 @@ from unittest import mock
 from weakref import WeakSet
 
 from pysedna.controller.diff.side_effects import CONNECTIONS, LOOKUP, PROGRAMS, describe_address
+from pysedna.testing.convergence.compiled_clients import monitor_connect, patched_connect
 
 _REQUEST = "http.client.send"  # a client may have opened its connection before the check
+_CLIENT = "pysedna.connect"  # stands for the audit event that a compiled client lacks
 _EVENTS = frozenset({LOOKUP, _REQUEST, *CONNECTIONS, *PROGRAMS})
 _OURS = ("informers", "pysedna", "workqueue")
 _REMEDIES = (
@@ -45,6 +47,9 @@ class _Guard:
             error.add_note("".join(traceback.format_list(_callers())).rstrip())
             raise error
 
+    def check_client(self, package: str) -> None:
+        self.check(_CLIENT, (package,))
+
 
 @functools.cache
 def _guard() -> _Guard:
@@ -56,6 +61,7 @@ def _guard() -> _Guard:
             guard.check(event, arguments)
 
     sys.addaudithook(hook)
+    monitor_connect(guard.check_client)
     return guard
 
 
@@ -85,6 +91,7 @@ def isolated() -> Iterator[None]:
         with (
             mock.patch.object(threading.Thread, "start", start_guarded),
             mock.patch.object(ThreadPoolExecutor, "submit", submit_guarded),
+            patched_connect(guard.check_client),
         ):
             yield
     except Exception:  # any other failure is probably a consequence
@@ -100,6 +107,8 @@ def _action(event: str, arguments: tuple[Any, ...]) -> str | None:
     """Return what an event is about to do to another system, or None if it does nothing to one."""
     if event in PROGRAMS:  # a command line may contain a password
         return f"start the subprocess {arguments[0]}" if event == "subprocess.Popen" else "start a subprocess"
+    if event == _CLIENT:
+        return f"connect with {arguments[0]}"
     if event == _REQUEST:
         client = arguments[0]
         return f"send a request to {client.host}:{client.port}" if isinstance(client.sock, SocketType) else None

@@ -59,5 +59,7 @@ def test_the_controller_survives_faults(consul: FakeConsul) -> None:
         services=[consul],
         external=lambda: consul.values,
         reset=consul.values.clear,
-        offline=True,  # a call that is not faked fails the test, and reaches no real system
+        # A call that is not faked fails the test. Connections that are already open get past this guard,
+        # and so do compiled clients without a function `connect`, such as grpc.
+        offline=True,
     )
