@@ -16,6 +16,7 @@ import click
 
 from pysedna.cli import origins
 from pysedna.cli.common import Failure
+from pysedna.sigterm import obey_sigterm
 
 SIGNALLED = 130
 # The headings of --help. Each section has the modules of its commands, in the order in which a user needs them.
@@ -86,6 +87,7 @@ def cli() -> None:
 
 def main() -> None:
     """Run the command line and exit with its code: 2 for a usage error, 130 after Ctrl-C."""
+    obey_sigterm()
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")  # as on stderr, escape what the locale cannot encode
     _raise_limit_of_open_files()

@@ -2,10 +2,14 @@
 
 import sys
 
-from informers.support import needs_extra
-
-with needs_extra("downloader", "a download of models and data"):
-    from pysedna.sedna.downloader.program import main
+from pysedna.sigterm import obey_sigterm
 
 if __name__ == "__main__":
+    obey_sigterm()
+
+    from informers.support import needs_extra
+
+    with needs_extra("downloader", "a download of models and data"):
+        from pysedna.sedna.downloader.program import main
+
     sys.exit(main(sys.argv[1:]))

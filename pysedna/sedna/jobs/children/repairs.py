@@ -19,7 +19,8 @@ _NODE = "/node"
 # It leaves a file alone unless the file still begins with the original, so a user can put another file there. An
 # original that is newer than its copy may be half written, and could then be the beginning of an intact model.
 _PROGRAM = """\
-import os, sys
+import os, signal, sys
+signal.signal(signal.SIGTERM, lambda number, frame: sys.exit(128 + number))  # process 1 would ignore it
 for original, copy in zip(sys.argv[1::2], sys.argv[2::2]):
     if not (os.path.isfile(original) and os.path.isfile(copy)):
         continue
