@@ -40,6 +40,8 @@ class Reason(NamedTuple):
 
     cause: str
     text: str
+    for_the_log: str = ""
+    """Replaces `text` in the log, which may say more than a status."""
 
 
 NO_ANSWER = Reason("server", "the API server does not answer")

@@ -12,7 +12,9 @@ from informers.support import describe_exception
 from pysedna.controller.clusters import health
 from pysedna.controller.clusters.connection import Connection
 from pysedna.controller.clusters.health import Reason
+from pysedna.controller.errors import ControllerError
 from pysedna.controller.loop.seen_secrets import SECRET, SeenSecrets
+from pysedna.public_errors import public_message
 
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
@@ -143,7 +145,7 @@ class Member:
                 return
             self.state = state
         if isinstance(state, Reason):
-            _log.warning("cluster %s: unavailable: %s", self.secret.key, state.text)
+            _log.warning("cluster %s: unavailable: %s", self.secret.key, state.for_the_log or state.text)
         else:
             _log.info("cluster %s: connected to %s", self.secret.key, state.server)
         self._on_change(self)
@@ -153,4 +155,5 @@ class Member:
             return health.reason_of(error)
         seen = SeenSecrets()
         seen.add(SECRET, self.secret)
-        return Reason("connect", seen.redact(describe_exception(error)))
+        text = public_message(error, ControllerError)
+        return Reason("connect", seen.redact(text), for_the_log=seen.redact(describe_exception(error)))

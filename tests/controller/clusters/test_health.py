@@ -51,7 +51,7 @@ def test_the_pause_after_a_failed_attempt_doubles_up_to_a_limit():
     ],
 )
 def test_failures_that_need_the_same_repair_have_the_same_cause(error, cause, text):
-    assert health.reason_of(error) == (cause, text)
+    assert health.reason_of(error) == health.Reason(cause, text)
 
 
 @pytest.mark.parametrize(
@@ -67,7 +67,7 @@ def test_failures_that_need_the_same_repair_have_the_same_cause(error, cause, te
 )
 def test_a_cache_is_distrusted_only_if_its_failure_needs_help_or_lasts(failure, age, cause):
     problem = health.cache_problem("Pod", [SimpleNamespace(failure=failure, failing_age=age, last_error="no")])
-    assert problem == (cause and (cause, "cannot watch Pod: no"))
+    assert problem == (cause and health.Reason(cause, "cannot watch Pod: no"))
 
 
 @pytest.mark.parametrize(

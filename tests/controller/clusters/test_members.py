@@ -89,7 +89,7 @@ def test_an_outage_keeps_its_reason_until_the_cause_changes(hub, hasty):
         eventually(lambda: "rejects the credentials" in str(hub.outcomes["edge"]))
 
 
-@pytest.mark.parametrize(("fault", "reason"), [("hangs", "connect does not return"), ("exits", "SystemExit: no token")])
+@pytest.mark.parametrize(("fault", "reason"), [("hangs", "connect does not return"), ("exits", "SystemExit")])
 def test_a_member_whose_connect_hangs_or_exits_is_unavailable_until_it_works(hub, hasty, monkeypatch, fault, reason):
     def connect(secret):
         if not (works.wait(TIMEOUT) if fault == "hangs" else works.is_set()):
@@ -371,13 +371,13 @@ def test_an_error_of_a_member_names_the_member(hub):
         assert str(hub.expect(ForbiddenError)[0]).startswith(f"cluster {EDGE}: no [403")
 
 
-def test_an_error_of_connect_shows_no_value_of_the_secret(hub, caplog):
+def test_an_error_of_connect_is_quoted_only_in_the_log_and_without_values_of_the_secret(hub, caplog):
     def connect(secret):
         raise ValueError(f"cannot parse {base64.b64decode(secret['data']['kubeconfig']).decode()}")
 
     with hub.running(connect):
         message = str(hub.expect(ClusterUnavailable)[-1])
-    assert "cannot parse" in message
+    assert ("ValueError" in message, "cannot parse" in message, "cannot parse" in caplog.text) == (True, False, True)
     assert "first-version" not in message + caplog.text
 
 

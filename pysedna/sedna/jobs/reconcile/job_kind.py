@@ -5,8 +5,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from informers import GroupVersionKind
-from informers.redaction import redact
+from informers.redaction import redact, redact_record
 from informers.support import checked
+from pysedna.controller import ControllerError
+from pysedna.public_errors import public_message
 from pysedna.sedna.api.common import API_VERSION, Base
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children.downloads.containers import DOWNLOADER_IMAGE
@@ -16,6 +18,7 @@ from pysedna.sedna.jobs.children.worker import Worker, check_workers
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle
 
 _log = logging.getLogger(__name__)
+_log.addFilter(redact_record)
 
 
 @checked
@@ -81,6 +84,6 @@ class JobKind[S: Base]:
             workers = self.workers(job, options)
             check_workers(workers)
         except Exception as error:  # noqa: BLE001 - a plug-in may raise anything
-            _log.debug("cannot list the workers of %s %s", self.name, job.object.key, exc_info=True)
-            return Problem(INVALID_SPEC, redact(f"cannot list the workers: {type(error).__name__}: {error}"))
+            _log.warning("cannot list the workers of %s %s", self.name, job.object.key, exc_info=True)
+            return Problem(INVALID_SPEC, redact(f"cannot list the workers: {public_message(error, ControllerError)}"))
         return workers

@@ -1,0 +1,55 @@
+"""Ready quotes only pysedna's own errors, because the text of any other exception may contain a credential."""
+
+import subprocess
+import sys
+from urllib.parse import urlsplit
+
+import pytest
+
+from informers import ObjectKey
+from pysedna.controller import TemporaryError, TerminalError
+from pysedna.testing import FakeClient
+from tests.controller.children.apps import MAP, SECRET, App, child, condition, definition
+
+TOKEN = "swordfish"  # from the operator's environment, so pysedna has never seen it
+
+
+def message_after(step):
+    app = App(FakeClient(kinds=[definition()]))
+    with pytest.raises(Exception):  # noqa: B017 - each step has its own error
+        app.reconcile(lambda obj, context: step(context), MAP)
+    return condition(app.get())["message"]
+
+
+def throw(error):
+    raise error
+
+
+@pytest.mark.parametrize(
+    ("step", "name"),
+    [
+        (lambda _: subprocess.run([sys.executable, "-c", "exit(1)", TOKEN], check=True), "CalledProcessError"),
+        (lambda _: urlsplit(f"redis://:{TOKEN}/x@cache/0").port, "ValueError"),
+        (lambda _: {}[TOKEN], "KeyError"),
+        (lambda _: throw(ExceptionGroup(TOKEN, [OSError(TOKEN), OSError(TOKEN)])), "OSError"),
+        pytest.param(lambda context: context.apply_children(map(int, [TOKEN])), "ValueError", id="inside the library"),
+    ],
+)
+def test_of_a_foreign_exception_ready_gives_only_the_type(step, name):
+    assert message_after(step) == f"{name}: the operator's log has the details"
+
+
+@pytest.mark.parametrize(
+    ("step", "text"),
+    [
+        (lambda _: throw(TemporaryError("the quota is used up")), "the quota is used up"),
+        (lambda _: throw(ExceptionGroup("", [TerminalError("no such plan"), OSError()])), "no such plan"),
+        (lambda context: context.client.resource(MAP).get(ObjectKey("default", "b")), "not found"),
+        (lambda context: context.apply_children([child(SECRET)]), "add it to owns"),
+        (lambda context: context.apply_children([child(MAP), child(MAP)]), "is listed twice"),
+        (lambda context: context.apply_children([], prune="no"), "prune: expected"),
+        (lambda context: context.apply_children([])[MAP], "there is no child"),
+    ],
+)
+def test_ready_quotes_the_errors_of_pysedna_including_those_about_a_mistake_of_the_author(step, text):
+    assert text in message_after(step)
