@@ -10,6 +10,8 @@ RUN python -m venv /app && /app/bin/pip install --no-cache-dir --requirement /re
 # PyTorch asks for the name of the user and for a home directory, which this user does not have.
 ENV PATH=/app/bin:$PATH USER=worker HOME=/tmp
 USER 65532:65532
+# As process 1, a worker would ignore SIGTERM while it loads its model. Python handles SIGINT from the start.
+STOPSIGNAL SIGINT
 
 FROM base AS cloud
 ENTRYPOINT ["transformers"]
