@@ -10,7 +10,6 @@ from informers import InformersError
 from informers.support import describe_exception
 
 _OURS = ("informers.", "leaderelection.", "workqueue.", "pysedna.controller.", "pysedna.sedna.")
-_NAMED_IN_A_GROUP = 3
 
 
 def public_message(error: BaseException, for_users: type[Exception]) -> str:
@@ -21,7 +20,7 @@ def public_message(error: BaseException, for_users: type[Exception]) -> str:
     if isinstance(error, for_users):
         return str(error)
     if isinstance(error, BaseExceptionGroup):
-        messages = (public_message(each, for_users) for each in error.exceptions[:_NAMED_IN_A_GROUP])
+        messages = (public_message(each, for_users) for each in error.exceptions)
         return "; ".join(dict.fromkeys(messages))
     if isinstance(error, InformersError) or _is_raised_by_us(error):
         return describe_exception(error)

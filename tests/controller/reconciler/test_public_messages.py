@@ -43,7 +43,7 @@ def test_of_a_foreign_exception_ready_gives_only_the_type(step, name):
     ("step", "text"),
     [
         (lambda _: throw(TemporaryError("the quota is used up")), "the quota is used up"),
-        (lambda _: throw(ExceptionGroup("", [TerminalError("no such plan"), OSError()])), "no such plan"),
+        (lambda _: throw(ExceptionGroup("", [*[OSError()] * 5, TerminalError("no such plan")])), "no such plan"),
         (lambda context: context.client.resource(MAP).get(ObjectKey("default", "b")), "not found"),
         (lambda context: context.apply_children([child(SECRET)]), "add it to owns"),
         (lambda context: context.apply_children([child(MAP), child(MAP)]), "is listed twice"),
