@@ -1,7 +1,7 @@
-"""What a status or an Event may say about an exception. Everybody who can read the object can read that text.
+"""Decides how much of an exception appears in a status or an Event, which the users of an operator can read.
 
-The message of a foreign exception may quote a credential in any spelling, so no pattern can make it safe. Only the log
-gets such a message.
+An exception from other code may quote a credential in any spelling, so no pattern can make its message safe. Such a
+message goes only to the log.
 """
 
 import dis
@@ -15,7 +15,7 @@ _OURS = ("informers.", "leaderelection.", "workqueue.", "pysedna.controller.", "
 def public_message(error: BaseException, for_users: type[Exception]) -> str:
     """Return the message of one of pysedna's own errors, and only the type of any other exception.
 
-    :param for_users: the base class of the errors whose message an author has written for the users
+    :param for_users: the base class of the errors whose messages are written for users, such as `TerminalError`
     """
     if isinstance(error, for_users):
         return str(error)
@@ -28,11 +28,12 @@ def public_message(error: BaseException, for_users: type[Exception]) -> str:
 
 
 def _is_raised_by_us(error: BaseException) -> bool:
-    """Return whether an error comes from a ``raise`` statement of the library, such as a ValueError about a child."""
+    """Return whether pysedna itself has raised `error`, for example a ValueError because a child is listed twice."""
     if (last := error.__traceback__) is None:
         return False
     while last.tb_next is not None:
         last = last.tb_next
-    # A compiled function has no frame of its own, so the last frame of its exception can be ours too.
+    # If our code calls a built-in function such as `int`, and that function raises, the traceback ends in our code too.
+    # So also check that the last instruction is a `raise` statement, and not a call.
     is_raise = dis.opname[last.tb_frame.f_code.co_code[last.tb_lasti]] == "RAISE_VARARGS"
     return is_raise and str(last.tb_frame.f_globals.get("__name__")).startswith(_OURS)

@@ -41,7 +41,7 @@ class Reason(NamedTuple):
     cause: str
     text: str
     for_the_log: str = ""
-    """Replaces `text` in the log, which may say more than a status."""
+    """If set, this message is logged instead of `text`. It may quote an exception that must not appear in a status."""
 
 
 NO_ANSWER = Reason("server", "the API server does not answer")

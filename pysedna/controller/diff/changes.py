@@ -148,7 +148,7 @@ def _hide(child: ChildId, field: FieldChange, redact: Redact) -> FieldChange:
         ("data", "stringData", "metadata.annotations")
     )
 
-    old_lines: dict[str, set[str]] = {}  # what each line that is shown stands for
+    old_lines: dict[str, set[str]] = {}  # for each redacted line of the old value, its texts before the redaction
 
     def show_old(text: str) -> str:
         for line, original in (lines := _redacted_lines(text, redact)):
@@ -156,7 +156,7 @@ def _hide(child: ChildId, field: FieldChange, redact: Redact) -> FieldChange:
         return "\n".join(line for line, _ in lines)
 
     def show_new(text: str) -> str:
-        """Mark a line that has changed, but looks like an old line. A diff would leave it out."""
+        """Redact `text`, and mark each line in which only the redacted part has changed, so that a diff shows it."""
         return "\n".join(
             line + _CHANGED if line in old_lines and original not in old_lines[line] else line
             for line, original in _redacted_lines(text, redact)
@@ -175,7 +175,7 @@ def _hide(child: ChildId, field: FieldChange, redact: Redact) -> FieldChange:
 
 
 def _redacted_lines(text: str, redact: Redact) -> list[tuple[str, str]]:
-    """Pair each line of the redacted text with the part of `text` that it stands for, which may have several lines."""
+    """Return each line of the redacted text with its original. The original of a private key has several lines."""
     shown, original = redact(text).split("\n"), text.split("\n")
     if len(shown) == len(original):
         return [*zip(shown, original, strict=True)]

@@ -65,7 +65,7 @@ FOREGROUND_NOTE = (
     "; the object was deleted in the foreground (the default of Argo CD), which deletes the children first. If the "
     "cleanup needs a child, create that child again, and delete in the background in the future"
 )
-LEFT_OUT_NOTE = "; finalize has not called delete_children, and leaving these children out does not delete them: {}"
+LEFT_OUT_NOTE = "; these children stay until finalize has finished, or calls delete_children: {}"
 
 
 @dataclass(frozen=True, slots=True)

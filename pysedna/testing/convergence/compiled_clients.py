@@ -1,4 +1,8 @@
-"""Notices calls of `connect` in the packages that connect from compiled code, which raises no audit event."""
+"""Detects when a package such as psycopg is about to connect to a server.
+
+These packages open their connections in compiled code, so Python raises no audit event. We therefore watch their
+functions that are named `connect`.
+"""
 
 import atexit
 import inspect
@@ -19,9 +23,10 @@ _TOOL = 4  # an ID of `sys.monitoring` that is not set aside for debuggers, cove
 
 
 def monitor_connect(on_connect: OnConnect) -> None:
-    """From now on, report each function or method `connect` that such a package has written in Python.
+    """Call `on_connect` whenever a Python function named `connect` starts in one of these packages.
 
-    It does not matter how and when the function was imported. Any other function is looked at only once.
+    This also works for methods, and after ``from psycopg import connect``. The monitoring lasts until the process ends,
+    but it is turned off for each other function after that function's first call.
     """
 
     def on_start(code: CodeType, offset: int) -> object:
@@ -40,7 +45,7 @@ def monitor_connect(on_connect: OnConnect) -> None:
 
 @contextmanager
 def patched_connect(on_connect: OnConnect) -> Iterator[None]:
-    """During the block, report the packages' own `connect`, which may be compiled too, as in pyodbc."""
+    """Wrap each package's `connect` during the block. `monitor_connect` misses a compiled one, as in pyodbc."""
 
     def report(package: str, connect: Callable[..., object], /, *args: Any, **options: Any) -> object:
         on_connect(package)

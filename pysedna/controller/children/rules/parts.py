@@ -7,9 +7,10 @@ import msgspec
 
 
 class Parts:
-    """The parts of a value, by members such as "f:spec" or 'k:{"name":"web"}'.
+    """Looks up the fields of a map, or the items of a list, by FieldsV1 keys such as "f:spec" or 'k:{"name":"web"}'.
 
-    A list is indexed at the first lookup, so looking up all its items takes linear time. The value must not change.
+    The first lookup in a list builds an index, so that looking up all items takes linear time. Do not change the list
+    afterwards.
     """
 
     def __init__(self, value: Any) -> None:
@@ -39,7 +40,7 @@ class Parts:
         return max(matches, key=lambda at: len(items[at].keys() & key.keys()), default=None)
 
     def _candidates(self, name: str, value: object) -> list[int]:
-        """Return the positions of the items whose field `name` has this value or is omitted."""
+        """Return the positions of the list items in which the field `name` equals `value`, or is missing."""
         if (index := self._indexes.get(name)) is None:
             index = self._indexes[name] = {}
             for position, item in enumerate(self._value):

@@ -48,7 +48,7 @@ def test_a_refused_child_is_returned_and_the_reconcile_goes_on() -> None:
     assert app.get(MAP) is not None
 
 
-def test_ready_gives_the_reason_of_a_refusal_although_an_earlier_child_is_still_starting() -> None:
+def test_ready_gives_the_reason_of_a_rejection_although_an_earlier_child_is_still_starting() -> None:
     client = FakeClient(kinds=[APP])
     app = App(client)
 
