@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from informers.kinds import DEPLOYMENT, POD
-from pysedna.controller import crd
+from pysedna.controller import TerminalError, crd
 from pysedna.sedna.api import FederatedLearningJobSpec
 from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import Job
@@ -55,6 +55,24 @@ def test_a_kind_that_lists_one_worker_gets_its_child_and_its_status(
     assert cluster.find((api_version, child_kind), name) is not None
     stored = cluster.find(world.FL, "defects")["status"]
     assert {field: stored[field] for field in status} == status
+
+
+@pytest.mark.parametrize(("error", "is_public"), [(TerminalError, True), (ValueError, False)])
+def test_the_text_of_an_error_of_workers_is_in_the_status_or_else_in_the_log(
+    error: type[Exception], is_public: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    def fail(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Worker]:
+        raise error("swordfish")
+
+    kind = JobKind(name="FederatedLearningJob", spec=FederatedLearningJobSpec, lifecycle=KeepsRunning(), workers=fail)
+    cluster, recorder = world.Cluster(), FakeRecorder()
+    manager = world.HandManager(cluster, [partial(add_job_controller, kind=kind)], recorder=recorder)
+    cluster.create({**make.federated_manifest(), "metadata": {"name": "defects", "namespace": "ns"}})
+    world.settle(cluster, manager)
+    status = str(cluster.find(world.FL, "defects")["status"])
+    assert "InvalidSpec" in status
+    assert ("swordfish" in status) is is_public
+    assert any(each.exc_info and each.levelname == "WARNING" for each in caplog.records) is not is_public
 
 
 def test_an_installed_package_adds_a_kind_whose_workers_come_back_and_follow_an_edit(

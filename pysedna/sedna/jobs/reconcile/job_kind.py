@@ -84,6 +84,8 @@ class JobKind[S: Base]:
             workers = self.workers(job, options)
             check_workers(workers)
         except Exception as error:  # noqa: BLE001 - a plug-in may raise anything
-            _log.warning("cannot list the workers of %s %s", self.name, job.object.key, exc_info=True)
-            return Problem(INVALID_SPEC, redact(f"cannot list the workers: {public_message(error, ControllerError)}"))
+            message = public_message(error, ControllerError)
+            level = logging.DEBUG if str(error) in message else logging.WARNING  # warn if the status hides the text
+            _log.log(level, "cannot list the workers of %s %s", self.name, job.object.key, exc_info=True)
+            return Problem(INVALID_SPEC, redact(f"cannot list the workers: {message}"))
         return workers
