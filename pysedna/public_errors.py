@@ -1,7 +1,7 @@
 """Decides how much of an exception appears in a status or an Event, which the users of an operator can read.
 
 An exception from other code may quote a credential in any spelling, so no pattern can make its message safe. Such a
-message goes only to the log.
+message goes only to the log. So do the parts of an object that the API server quotes when it rejects the object.
 """
 
 import dis
@@ -18,13 +18,26 @@ def public_message(error: BaseException, for_users: type[Exception]) -> str:
     :param for_users: the base class of the errors whose messages are written for users, such as `TerminalError`
     """
     if isinstance(error, for_users):
-        return str(error)
+        return without_quoted_objects(str(error))
     if isinstance(error, BaseExceptionGroup):
         messages = (public_message(each, for_users) for each in error.exceptions)
         return "; ".join(dict.fromkeys(messages))
     if isinstance(error, InformersError) or _is_raised_by_us(error):
-        return describe_exception(error)
+        return without_quoted_objects(describe_exception(error))
     return f"{type(error).__name__}: the operator's log has the details"
+
+
+def without_quoted_objects(message: str) -> str:
+    """Shorten a message that contains the API server's rejection of an invalid object.
+
+    The server may quote a whole pod template in braces, or add a diff in further lines. Either can contain a token that
+    the operator has put into a child, although another field is at fault.
+    """
+    start, separator, causes = message.partition('" is invalid: ')
+    before, brace, rest = causes.partition("{")
+    if brace:
+        causes = before + "{...}" + rest.rpartition("}")[2]
+    return start + separator + causes.partition("\n")[0]
 
 
 def _is_raised_by_us(error: BaseException) -> bool:

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from contextlib import suppress
 from urllib.parse import urlsplit
 
 import pytest
@@ -9,7 +10,7 @@ import pytest
 from informers import ObjectKey
 from pysedna.controller import TemporaryError, TerminalError
 from pysedna.testing import FakeClient
-from tests.controller.children.apps import MAP, SECRET, App, child, condition, definition
+from tests.controller.children.apps import JOB, MAP, POD, SECRET, App, child, condition, definition, pod_spec
 
 TOKEN = "swordfish"  # from the operator's environment, so pysedna has never seen it
 
@@ -53,3 +54,21 @@ def test_of_a_foreign_exception_ready_gives_only_the_type(step, name):
 )
 def test_ready_quotes_the_errors_of_pysedna_including_those_about_a_mistake_of_the_author(step, text):
     assert text in message_after(step)
+
+
+@pytest.mark.parametrize("check", [True, False])
+@pytest.mark.parametrize("kind", [JOB, POD], ids=["Job", "Pod"])
+def test_ready_does_not_quote_a_child_that_the_server_rejects(cluster, namespace, kind, check):
+    def reconcile(argument):
+        spec = pod_spec(args=[TOKEN, argument]) | {"restartPolicy": "Never"}
+        manifest = child(kind, spec={"template": {"spec": spec}} if kind == JOB else spec)
+        app.reconcile(lambda obj, context: context.apply_children([manifest], check=check) and None, kind)
+
+    cluster.install_crds([definition()])
+    app = App(cluster.client, namespace)
+    reconcile("a")
+    with suppress(TemporaryError):
+        reconcile("b")
+    message = condition(app.get())["message"]
+    assert "is invalid: spec" in message
+    assert TOKEN not in message
