@@ -3,7 +3,7 @@
 import pytest
 
 from pysedna.testing import FakeClient
-from tests.controller.children.apps import MAP, App, child, condition, definition, job
+from tests.controller.children.apps import ANYTHING, MAP, App, child, condition, definition, job
 
 CLUSTER = ("ray.example.com/v1", "Cluster")
 
@@ -43,7 +43,17 @@ def test_the_next_stage_waits_for_no_status_that_may_never_come(first, subresour
     assert app.get(MAP)
 
 
-def test_a_child_of_the_last_stage_needs_no_status():
+@pytest.mark.parametrize("default", [{}, {"conditions": []}, {"observedGeneration": -1}])
+def test_a_status_that_the_crd_fills_in_does_not_start_the_next_stage(default):
+    app = App(FakeClient(kinds=[definition(), definition(CLUSTER, ANYTHING | {"default": default})]))
+    app.apply([child(CLUSTER)])
+    app.edit(CLUSTER, {"status": default}, subresource="status")
+    app.apply([child(CLUSTER)], [child(MAP)])
+    assert app.get(MAP) is None
+
+
+@pytest.mark.parametrize("empty_stages", [[], [[]]])
+def test_a_child_of_the_last_stage_needs_no_status(empty_stages):
     app = new_app()
-    app.apply([child(MAP)], [child(CLUSTER)])
+    app.apply([child(MAP)], [child(CLUSTER)], *empty_stages)
     assert condition(app.get())["status"] == "True"

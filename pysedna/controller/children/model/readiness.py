@@ -291,8 +291,8 @@ def _failed(message: str) -> Readiness:
 
 def _is_outdated(report: Fields, obj: Fields) -> bool:
     """Return whether the observedGeneration of a status or a condition differs from the generation of `obj`."""
-    observed = _number(report, "observedGeneration", -1)
-    return observed >= 0 and observed != _number(_part(obj, "metadata"), "generation", observed)
+    observed = report.get("observedGeneration")  # Flux's CRDs have the default -1
+    return type(observed) is int and observed != _number(_part(obj, "metadata"), "generation", observed)
 
 
 def _condition(status: Fields, name: str) -> Fields:
