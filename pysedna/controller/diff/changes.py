@@ -1,5 +1,6 @@
 """`Change`: the fields in which an object would differ from its stored state, with Secret values hidden. No I/O."""
 
+from collections import defaultdict, deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from difflib import SequenceMatcher
@@ -148,17 +149,18 @@ def _hide(child: ChildId, field: FieldChange, redact: Redact) -> FieldChange:
         ("data", "stringData", "metadata.annotations")
     )
 
-    old_lines: dict[str, set[str]] = {}  # for each redacted line of the old value, its texts before the redaction
+    # For each redacted line of the old value, the original text of each of its occurrences.
+    old_lines: defaultdict[str, deque[str]] = defaultdict(deque)
 
     def show_old(text: str) -> str:
         for line, original in (lines := _redacted_lines(text, redact)):
-            old_lines.setdefault(line, set()).add(original)
+            old_lines[line].append(original)
         return "\n".join(line for line, _ in lines)
 
     def show_new(text: str) -> str:
         """Redact `text`, and mark each line in which only the redacted part has changed, so that a diff shows it."""
         return "\n".join(
-            line + _CHANGED if line in old_lines and original not in old_lines[line] else line
+            line + _CHANGED if old_lines[line] and old_lines[line].popleft() != original else line
             for line, original in _redacted_lines(text, redact)
         )
 

@@ -57,6 +57,13 @@ def test_a_line_is_marked_if_its_redacted_part_has_changed(join: Any, line: str,
     assert "hunter" not in text
 
 
+@pytest.mark.parametrize(("old", "new", "marks"), [("ab", "bb", 1), ("ab", "ba", 2), ("a", "ab", 0)])
+def test_lines_that_look_alike_after_the_redaction_are_compared_in_their_order(old: str, new: str, marks: int) -> None:
+    before, after = ({"data": {"a": "\n".join(f"https://db/?mode={mode}" for mode in each)}} for each in (old, new))
+    text = repr(change_of(ChildId("", "ConfigMap", KEY), RecordedObject(before, after), redact))
+    assert text.count("the redacted part has changed") == marks
+
+
 def test_an_apply_removes_only_what_nobody_else_manages() -> None:
     a, b = 'k:{"name":"a"}', 'k:{"name":"b"}'
     ours, theirs = {"f:old": {}, "f:env": {a: {".": {}, "f:name": {}, "f:value": {}}}}, {"f:env": {b: {".": {}}}}
