@@ -30,7 +30,7 @@ runpy.run_module(module, run_name="__main__")
 @pytest.mark.parametrize(
     "arguments",
     [
-        pytest.param(["pysedna.cli.operator.run", "pysedna", "run"], id="the command line"),
+        pytest.param(["click", "pysedna", "run"], id="the command line"),
         pytest.param(["pysedna.sedna.downloader.program", "pysedna.sedna.downloader"], id="a download"),
     ],
 )

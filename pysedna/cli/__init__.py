@@ -87,7 +87,7 @@ def cli() -> None:
 
 def main() -> None:
     """Run the command line and exit with its code: 2 for a usage error, 130 after Ctrl-C."""
-    obey_sigterm()
+    obey_sigterm()  # for a program that calls this function itself
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")  # as on stderr, escape what the locale cannot encode
     _raise_limit_of_open_files()
