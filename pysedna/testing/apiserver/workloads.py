@@ -264,7 +264,7 @@ def _stateful_set(obj: Json, objects: Sequence[Json]) -> Iterator[Move]:
     named = [pod for pod in near if pod["kind"] == "Pod" and _ordinal(pod, name) is not None]
     for pod in named:
         references = pod["metadata"].get("ownerReferences") or []
-        is_orphan = not any(each.get("controller") for each in references) and not _is_deleted(pod)
+        is_orphan = _controller_uid(pod) is None and not _is_deleted(pod)
         if is_orphan and LabelSelector.from_dict(spec["selector"]).matches(pod["metadata"].get("labels", {})):
             yield Move("patch", pod, {"metadata": {"ownerReferences": [*references, _reference(obj)]}})
             return
@@ -284,8 +284,7 @@ def _stateful_status(obj: Json, pods: Sequence[Json]) -> Iterator[Move]:
     update, ready = _revision(obj), sum(map(_is_ready, pods))
     revisions = [pod["metadata"].get("labels", {}).get(_REVISION) for pod in pods if not _is_deleted(pod)]
     has_rolled = revisions.count(update) == ready == len(pods) == obj["spec"]["replicas"]
-    # With the update strategy OnDelete, the real controller never changes `status.currentRevision`.
-    current = update if has_rolled and _rolls(obj) else obj.get("status", {}).get("currentRevision", update)
+    current = update if has_rolled else obj.get("status", {}).get("currentRevision", update)
     counts = {"currentReplicas": revisions.count(current), "updatedReplicas": revisions.count(update)}
     counts |= {"replicas": len(pods), "readyReplicas": ready, "availableReplicas": ready}
     generation = obj["metadata"]["generation"]
@@ -307,13 +306,21 @@ def _scale_and_roll(obj: Json, pods: dict[int, Json], claims: dict[str, Json]) -
             yield Move("delete", pods[number])
         if ordered:
             return
-    partition = obj["spec"]["updateStrategy"].get("rollingUpdate", {}).get("partition", 0)
-    for pod in map(pods.get, reversed(range(partition, count))) if _rolls(obj) else ():
-        if pod and not _is_deleted(pod) and not _is_updated(pod, obj):
-            yield Move("delete", pod)
-            return
-        if not pod or not _is_ready(pod):
-            return
+    if _rolls(obj):
+        yield from _roll(obj, [pods.get(number) for number in range(count)])
+
+
+def _roll(obj: Json, members: Sequence[Json | None]) -> Iterator[Move]:
+    """Delete the outdated pods that are not ready, and as many of the others as maxUnavailable allows."""
+    rolling = obj["spec"]["updateStrategy"].get("rollingUpdate", {})
+    limit = rolling.get("maxUnavailable", 1)
+    if isinstance(limit, str):
+        limit = max(1, len(members) * int(limit.removesuffix("%")) // 100)
+    budget = max(0, limit - sum(pod is None or not _is_ready(pod) for pod in members))
+    released = filter(None, reversed(members[rolling.get("partition", 0) :]))
+    outdated = [pod for pod in released if not _is_deleted(pod) and not _is_updated(pod, obj)]
+    yield from (Move("delete", pod) for pod in outdated if not _is_ready(pod))
+    yield from (Move("delete", pod) for pod in islice(filter(_is_ready, outdated), budget))
 
 
 def _new_member(obj: Json, number: int, claims: dict[str, Json]) -> Iterator[Move]:
@@ -373,12 +380,17 @@ def _without_empty(value: object) -> object:
 def _pods_of(owner: Json, objects: Sequence[Json]) -> list[Json]:
     pods = (obj for obj in objects if obj["kind"] == "Pod")
     uid = owner["metadata"]["uid"]
-    return [pod for pod in pods if any(each["uid"] == uid for each in pod["metadata"].get("ownerReferences", ()))]
+    return [pod for pod in pods if _controller_uid(pod) == uid]
+
+
+def _controller_uid(obj: Json) -> str | None:
+    return next((each["uid"] for each in obj["metadata"].get("ownerReferences") or () if each.get("controller")), None)
 
 
 def _selected_by(owner: Json, pods: Sequence[Json]) -> list[Json]:
+    """Leave out the pods that a ReplicaSet would release because of their labels. It releases no terminating pod."""
     selector = LabelSelector.from_dict(owner["spec"]["selector"])
-    return [pod for pod in pods if selector.matches(pod["metadata"].get("labels", {}))]
+    return [pod for pod in pods if _is_deleted(pod) or selector.matches(pod["metadata"].get("labels", {}))]
 
 
 def _reference(owner: Json) -> Json:

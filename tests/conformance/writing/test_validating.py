@@ -11,7 +11,7 @@ from informers.objects.views import Json
 CONTAINER = {"name": "main", "image": "busybox:1"}
 LABELS = {"app": "a"}
 TEMPLATE = {"metadata": {"labels": LABELS}, "spec": {"containers": [CONTAINER]}}
-API_VERSIONS = {"CronJob": "batch/v1", "Deployment": "apps/v1"}
+API_VERSIONS = {"CronJob": "batch/v1", "Deployment": "apps/v1", "StatefulSet": "apps/v1"}
 
 
 @pytest.fixture
@@ -174,6 +174,25 @@ def test_the_image_tolerations_and_scheduling_gates_of_a_pod_can_be_changed(
     assert changed["spec"]["containers"][0]["image"] == "busybox:2"
     assert changed["spec"]["tolerations"] == tolerations
     assert "schedulingGates" not in changed["spec"]
+
+
+@pytest.mark.parametrize(
+    ("strategy", "message"),
+    [
+        ({"type": "Recreate"}, "must be 'RollingUpdate' or 'OnDelete'"),
+        ({"rollingUpdate": {"maxUnavailable": 0}}, "spec.updateStrategy.rollingUpdate.maxUnavailable"),
+        ({"rollingUpdate": {"maxUnavailable": "half"}}, "spec.updateStrategy.rollingUpdate.maxUnavailable"),
+    ],
+)
+def test_an_invalid_strategy_of_a_stateful_set_is_refused(
+    create: Callable[..., Object], strategy: Json, message: str, server_version: tuple[int, int]
+) -> None:
+    if server_version > (1, 37) if "type" in strategy else server_version < (1, 37):
+        pytest.skip("the embedded cluster has the feature gates of Kubernetes 1.37")
+    with pytest.raises(ApiError, match=message):
+        create(
+            "StatefulSet", spec={"selector": {"matchLabels": LABELS}, "template": TEMPLATE, "updateStrategy": strategy}
+        )
 
 
 def test_a_patch_to_a_wrong_type_is_invalid(create: Callable[..., Object], patch: Callable[..., Object]) -> None:

@@ -3,7 +3,7 @@
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from typing import Any
 
 import pytest
@@ -12,6 +12,7 @@ from informers import NotFoundError, Object, ObjectKey
 from informers.kinds import DEPLOYMENT, NODE, POD
 from pysedna.controller import Manager
 from pysedna.sedna.api import crds
+from pysedna.sedna.jobs.children.pod_state import is_cut_off
 from pysedna.testing import ControlPlane
 from pysedna.testing.cluster.controllers import NodeOptions, setup_nodes
 from pysedna.testing.control_plane.errors import BinariesMissingError
@@ -24,6 +25,7 @@ pytestmark = pytest.mark.kube
 
 NODES = ("cloud", "edge-0", "edge-1")
 EDGE_WORKER = "helmets-deployment-edge"
+DOWNLOAD = f"{EDGE_WORKER}-download"
 SHUTDOWN = {"phase": "Failed", "reason": "Terminated", "message": "the node is shutting down"}
 
 
@@ -144,20 +146,92 @@ def test_a_job_and_a_service_go_on_through_an_outage_a_reboot_and_a_kill_of_the_
     eventually(lambda: fleet.status(JI, "helmets")["active"] == 2, "the service is available")
 
 
-def test_an_edge_worker_can_move_away_from_a_lost_node(fleet: Fleet) -> None:
+def start_service(fleet: Fleet, grace: int = 1) -> Object:
+    """Return the pod of the edge worker, which runs on edge-0."""
     service = make.inference_manifest()
-    service["spec"]["edgeWorker"]["template"]["spec"]["terminationGracePeriodSeconds"] = 1
+    service["spec"]["edgeWorker"]["template"]["spec"]["terminationGracePeriodSeconds"] = grace
     fleet.create(service)
     eventually(lambda: fleet.status(JI, "helmets").get("active") == 2, "both workers run")
+    (pod,) = fleet.pods(EDGE_WORKER).values()
+    return pod
+
+
+def edit_edge_worker(fleet: Fleet, **pod_spec: Any) -> None:
+    """Return when the Deployment controller has seen the manager's reaction to the edit."""
+    deployments, key = fleet.client.resource(DEPLOYMENT), fleet.key(EDGE_WORKER)
+    fleet.client.resource(JI).patch(fleet.key("helmets"), {"spec": {"edgeWorker": {"template": {"spec": pod_spec}}}})
+
+    def has_arrived() -> bool:
+        for name, pod in fleet.pods(DOWNLOAD).items():
+            if pod["spec"]["nodeName"] == "edge-0":  # this node stops no pod, because the test plays its kubelet
+                with suppress(NotFoundError):
+                    fleet.report(name, {"phase": "Succeeded"})
+        deployment = deployments.get(key)
+        is_observed = deployment["status"]["observedGeneration"] == deployment.generation
+        return is_observed and pod_spec.items() <= deployment["spec"]["template"]["spec"].items()
+
+    eventually(has_arrived, "the Deployment has the new template")
+
+
+def places(fleet: Fleet) -> list[tuple[str, bool]]:
+    """Return the node of each pod of the edge worker, and whether the pod is terminating."""
+    pods = [pod for pod in fleet.pods(EDGE_WORKER).values() if not pod.name.startswith(DOWNLOAD)]
+    return sorted((pod["spec"]["nodeName"], bool(pod.deletion_timestamp)) for pod in pods)
+
+
+@pytest.mark.parametrize("has_lost_its_label", [False, True])
+def test_an_edge_worker_can_move_away_from_a_lost_node(fleet: Fleet, has_lost_its_label: bool) -> None:
+    old = start_service(fleet)
     fleet.disconnect("edge-0")
-    move = {"spec": {"edgeWorker": {"template": {"spec": {"nodeName": "edge-1"}}}}}
-    fleet.client.resource(JI).patch(fleet.key("helmets"), move)
-
-    def places() -> set[tuple[str, bool]]:
-        return {(pod["spec"]["nodeName"], bool(pod.deletion_timestamp)) for pod in fleet.pods(EDGE_WORKER).values()}
-
-    eventually(lambda: places() == {("edge-0", True), ("edge-1", False)}, "the new pod exists beside the lost pod")
+    edit_edge_worker(fleet, nodeName="edge-1")
+    if has_lost_its_label:  # that is how 71f3b6e1 has tried to release the pod
+        fleet.kill_manager()
+        eventually(lambda: ("edge-0", True) in places(fleet))
+        fleet.client.resource(POD).patch(old.key, {"metadata": {"labels": {"app.sedna.io": None}}})
+        annotation = {"metadata": {"annotations": {"sedna.io/lost-pods": old.name}}}
+        fleet.client.resource(DEPLOYMENT).patch(fleet.key(EDGE_WORKER), annotation)
+        fleet.start_manager()
+    eventually(lambda: places(fleet) == [("edge-0", True), ("edge-1", False)], "the new pod exists beside the lost pod")
     eventually(lambda: fleet.status(JI, "helmets")["active"] == 2, "the service is available")
+
+
+def test_a_worker_that_moves_back_waits_for_its_lost_pod(fleet: Fleet) -> None:
+    start_service(fleet)
+    fleet.disconnect("edge-0")
+    edit_edge_worker(fleet, nodeName="edge-1")
+    eventually(lambda: ("edge-1", False) in places(fleet), "the worker has moved")
+    edit_edge_worker(fleet, nodeName="edge-0")
+    assert fleet.client.resource(DEPLOYMENT).get(fleet.key(EDGE_WORKER))["spec"]["replicas"] == 0
+    eventually(lambda: places(fleet) == [("edge-0", True)], "only the lost pod is left")
+    fleet.connect("edge-0")
+    eventually(lambda: places(fleet) == [("edge-0", False)], "the worker runs again")
+
+
+def test_an_edit_that_is_undone_starts_no_second_copy_beside_the_stopping_pod(fleet: Fleet) -> None:
+    start_service(fleet, grace=600)
+    fleet.disconnect("edge-0")
+    for grace in (601, 600):
+        edit_edge_worker(fleet, terminationGracePeriodSeconds=grace)
+        eventually(lambda: places(fleet) == [("edge-0", True)], "the old pod is stopping")
+    replica_sets = fleet.client.resource("apps/v1", "ReplicaSet").list(namespace=fleet.namespace)
+    assert not any(each["spec"]["replicas"] for each in replica_sets if each.name.startswith(EDGE_WORKER))
+    fleet.connect("edge-0")
+    eventually(lambda: places(fleet) == [("edge-0", False)], "the worker runs again")
+
+
+def test_an_evicted_pod_does_not_stall_a_later_edit(fleet: Fleet) -> None:
+    evicted = start_service(fleet)
+    fleet.report(evicted.name, {"phase": "Failed", "reason": "Evicted", "message": "the disk is full"})
+    eventually(lambda: any(pod["status"]["phase"] == "Running" for pod in fleet.pods(EDGE_WORKER).values()))
+    edit_edge_worker(fleet, nodeName="edge-1")
+    eventually(lambda: places(fleet) == [("edge-1", False)], "only the new pod exists")
+
+
+def test_a_pod_on_an_unreachable_node_counts_as_cut_off(fleet: Fleet) -> None:
+    pod = start_service(fleet)
+    assert not is_cut_off(pod)
+    fleet.disconnect("edge-0")
+    eventually(lambda: is_cut_off(fleet.pods()[pod.name]))
 
 
 def test_a_deployment_stops_creating_pods_while_its_node_rejects_them(fleet: Fleet) -> None:

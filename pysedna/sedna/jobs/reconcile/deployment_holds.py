@@ -5,7 +5,7 @@ it down for a while (see `deployments.with_hold`). The annotation `sedna.io/held
 replicas meanwhile. A Deployment is held while an adopted pod or another worker's old pod stops on the node, and during
 the delay after repeated evictions.
 
-To make a Deployment ignore a lost pod on another node, we remove the label `app.sedna.io` from the pod, and list the
+To make a Deployment ignore a lost pod on another node, `pod_upkeep` takes the pod's controller away, and we list the
 pod in the Deployment's annotation `sedna.io/lost-pods`. Neither measure changes the Deployment's template.
 """
 
@@ -24,9 +24,8 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 def adjusted(deployment: Mapping[str, Any], workload: Workload, observed: Observed, job: Job[Any]) -> Mapping[str, Any]:
     """Return a worker's Deployment or its manifest, held or released. Return the argument itself if nothing changes."""
     deployment = deployments.with_hold(deployment, _limit(deployment, workload, observed, job))
-    # The Deployment controller does not notice that `pod_upkeep` has taken a lost pod out of the Deployment's selector.
-    # A changed annotation makes the controller look at the pods again.
-    released = ",".join(pod.name for pod in observed.lost_of(workload, job) if labels.APP not in pod.labels)
+    # The Deployment controller does not watch the updates of pods. A changed annotation makes it look at them again.
+    released = ",".join(pod.name for pod in observed.lost_of(workload, job) if pod.controller is None)
     return deployments.with_annotation(deployment, labels.LOST_PODS, released or None)
 
 
@@ -45,14 +44,15 @@ def _limit(deployment: Mapping[str, Any], workload: Workload, observed: Observed
 
     A held Deployment keeps the pods that their nodes have admitted. A Deployment is held in two cases:
 
-    - With the strategy Recreate, a Deployment waits for the old pods that its selector matches. We make it wait for the
-      worker's adopted pod too, and for the terminating pods of other workers of its type on its node.
+    - With the strategy Recreate, a Deployment waits for its own old pods. We make it wait for the worker's adopted pod
+      too, and for all other terminating pods of its type on its node.
     - A pinned worker waits while its repeated evictions delay it. The scheduler moves other workers to healthy nodes.
     """
     adopted = observed.adopted_pods(workload, job)
     admitted = [pod for pod in observed.pods_of(workload, job) if is_admitted(pod) and pod not in adopted]
     selector = deployment["spec"]["selector"]["matchLabels"]
-    others = [pod for pod in observed.stopping_beside(workload, job) if not selector.items() <= pod.labels.items()]
+    stopping = observed.stopping_beside(workload, job)
+    others = [pod for pod in stopping if pod.controller is None or not selector.items() <= pod.labels.items()]
     if deployments.is_recreated(deployment) and any(map(may_run, [*adopted, *others])):
         current: str = deployment["spec"]["template"]["metadata"]["labels"].get(labels.hash_label(job.kind), "")
         return sum(labels.spec_hash_of(pod, job.kind) == current for pod in admitted)  # Recreate stops the other pods

@@ -159,6 +159,12 @@ def _stateful_set(obj: Json, old: Json | None) -> Iterator[FieldError]:
     yield from _workload(obj, old)
     spec = obj["spec"]
     strategy = spec.get("updateStrategy") or {}
+    if strategy.get("type") not in ("RollingUpdate", "OnDelete"):  # Recreate is behind a feature gate
+        yield FieldError.invalid("spec.updateStrategy", strategy, "must be 'RollingUpdate' or 'OnDelete'")
+    limit = (strategy.get("rollingUpdate") or {}).get("maxUnavailable", 1)
+    if not re.fullmatch("[1-9][0-9]?%|100%", limit) if isinstance(limit, str) else limit < 1:
+        text = "must be a positive number, or a percentage from 1% to 100%"
+        yield FieldError.invalid("spec.updateStrategy.rollingUpdate.maxUnavailable", limit, text)
     if strategy.get("type") == "OnDelete" and (rolling := strategy.get("rollingUpdate")):
         text = "only allowed for updateStrategy 'RollingUpdate'"
         yield FieldError.invalid("spec.updateStrategy.rollingUpdate", rolling, text)
