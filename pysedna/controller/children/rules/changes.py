@@ -51,6 +51,7 @@ def with_admitted_values(desired: Desired, stored: Object, manager: str) -> Json
 
     Where the manifest has not changed since our last apply, the result has the value from `stored`. The exception is a
     value that another client has edited or removed. There the result has the manifest's value, to undo that change.
+    No apply can undo the in-place resize of a pod, so a resize counts as a change by admission control.
     """
 
     def merge(value: Any, present: Any, ours: Json | None, theirs: Json | None, path: Path) -> Any:
@@ -66,7 +67,7 @@ def with_admitted_values(desired: Desired, stored: Object, manager: str) -> Json
         return result
 
     same, child = unchanged(desired, stored), stored.to_dict()
-    ours, theirs = fields.applied(child, manager), fields.of_others(child, manager)
+    ours, theirs = fields.applied(child, manager), fields.of_others(child, manager, with_resizes=False)
     return merge(fields.content(desired.manifest), child, ours, theirs, ()) if ours else {}
 
 

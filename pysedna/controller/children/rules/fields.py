@@ -38,12 +38,15 @@ def applied(stored: Json, manager: str) -> Json | None:
     return (entry.get("fieldsV1") or None) if entry else None
 
 
-def of_others(stored: Json, manager: str) -> Json:
-    """Return the fields of all managedFields entries except the Apply entry of `manager`, as FieldsV1."""
+def of_others(stored: Json, manager: str, *, with_resizes: bool = True) -> Json:
+    """Return the fields of all managedFields entries except the Apply entry of `manager`, as FieldsV1.
+
+    :param with_resizes: whether to include what was written through a pod's subresource ``resize``
+    """
     ours = _apply_entry(_entries(stored), manager)
     fields: Json = {}
     for entry in _entries(stored):
-        if entry is not ours:
+        if entry is not ours and (with_resizes or entry.get("subresource") != "resize"):
             _add(fields, entry.get("fieldsV1", {}))
     return fields
 

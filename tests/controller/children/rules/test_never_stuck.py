@@ -29,7 +29,7 @@ from tests.controller.children.apps import (
     pod_spec,
     workload,
 )
-from tests.support.cluster import Cluster
+from tests.support.cluster import Cluster, kubernetes_version
 from tests.support.waiting import eventually
 
 PORTS = [{"port": 80}]
@@ -198,6 +198,29 @@ def test_a_manifest_that_cannot_be_created_replaces_nothing(app: App, old: Json,
     with pytest.raises(ApiError):
         app.apply([bad], replace=True)
     assert app.get((old["apiVersion"], old["kind"])).deletion_timestamp is None
+
+
+@pytest.mark.kube
+@pytest.mark.parametrize("replace", [False, True])
+def test_a_pod_keeps_each_resize_and_can_still_be_edited(control_plane: Cluster, replace: bool) -> None:
+    def containers(image: str, memory: str) -> Json:
+        return {"containers": [{"name": "main", "image": image, "resources": {"requests": {"memory": memory}}}]}
+
+    def reconcile(image: str) -> None:
+        app.reconcile(naming([child(POD, spec=containers(image, "100Mi"))]), Owns(POD, replace=replace))
+
+    if kubernetes_version(control_plane.client) < (1, 33):
+        pytest.skip("pods can be resized since Kubernetes 1.33")
+    control_plane.install_crds([definition()])
+    namespace = control_plane.client.resource("v1", "Namespace").create({"metadata": {"generateName": "a"}})
+    app, pods = App(control_plane.client, namespace.name), control_plane.client.resource(POD)
+    reconcile("db:1")
+    created = app.get(POD)
+    for memory, before, after in [("200Mi", "db:1", "db:1"), ("300Mi", "db:1", "db:2")]:
+        pods.patch(created.key, {"spec": containers(before, memory)}, type="strategic", subresource="resize")
+        reconcile(after)
+        assert app.get(POD).uid == created.uid
+        assert contains(app.get(POD).to_dict()["spec"], containers(after, memory))
 
 
 @pytest.mark.kube  # the embedded cluster does not notice that a node port is taken
