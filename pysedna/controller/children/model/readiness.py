@@ -167,7 +167,8 @@ def _advice_on_outdated_pod(obj: Fields, status: Fields, partition: int) -> str:
     else:
         withdrawn = pods - current - updated
         blocked = unready > updated and (withdrawn > 0 or partition <= 0)  # a pod below the partition is not updated
-    if not blocked or spec.get("podManagementPolicy") == "Parallel":
+    recreates = _part(spec, "updateStrategy").get("type") == "Recreate"
+    if not blocked or recreates or spec.get("podManagementPolicy") == "Parallel":
         return ""
     pod = "a pod"
     if pods == 1 or (withdrawn > 0 and unready == 1):

@@ -108,6 +108,7 @@ def test_a_deployment_says_why_its_pods_are_refused() -> None:
         ({}, {"currentReplicas": 1, "updatedReplicas": 1}, ""),  # the updated pod may be the one that is starting
         ({"updateStrategy": {"rollingUpdate": {"partition": 3}}}, {"currentReplicas": 3}, ""),
         ({"updateStrategy": {"type": "OnDelete"}}, {}, ""),
+        ({"updateStrategy": {"type": "Recreate"}}, {}, ""),
         ({"podManagementPolicy": "Parallel"}, {}, ""),
     ],
 )

@@ -250,9 +250,9 @@ def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
     spec, desired = dict(result.get("spec", {})), body.get("spec", {})
     if tracking.WHEN_DELETED in predecessor["metadata"].get("annotations", {}):
         spec[RETENTION_POLICY] = spec.get(RETENTION_POLICY, {}) | {"whenDeleted": _when_deleted(desired, predecessor)}
-    # The fields copied from the old StatefulSet include the default value of rollingUpdate. If the new update strategy
-    # is OnDelete, the server would reject that field.
-    if desired.get("updateStrategy", {}).get("type") == "OnDelete":
+    # The fields copied from the old StatefulSet include the default value of rollingUpdate. With any other update
+    # strategy, the server would reject that field.
+    if desired.get("updateStrategy", {}).get("type", "RollingUpdate") != "RollingUpdate":
         spec["updateStrategy"] = desired["updateStrategy"]
     return result | {"spec": spec | {"replicas": desired.get("replicas", predecessor["spec"]["replicas"])}}
 
