@@ -22,7 +22,7 @@ from informers.errors import ConfigError, InformersError, YAMLError
 from informers.transport.config.endpoint import Endpoint, bearer, make_endpoint, read_file
 from informers.transport.config.exec_plugin import ExecPlugin, cluster_info
 from informers.transport.config.impersonation import Impersonation
-from informers.transport.config.kubeconfig_schema import Cluster, Config, Context, User, decode
+from informers.transport.config.kubeconfig_schema import Cluster, Config, Context, User, decode, report_unknown
 from informers.transport.config.oidc import OidcConfig, refresh_tokens
 from informers.transport.dialer import Server
 from informers.transport.proxy import Proxy, environment_proxy
@@ -118,7 +118,8 @@ class _Source(ABC):
         for file, entry in entries:
             if (entry.get("name") or "") == name:
                 if entry.keys() - {"name", kind}:
-                    raise ConfigError(f"{kind} {name!r}: unsupported field (supported: name, {kind})")
+                    message = f"{kind} {name!r}: unsupported field (supported: name, {kind})"
+                    report_unknown(message, is_error=kind == "user")
                 return file, entry.get(kind)
         found = ", ".join(entry["name"] for _, entry in entries if entry.get("name"))
         raise ConfigError(f"no {kind} {name!r} (found: {found or 'none'})")
@@ -210,9 +211,9 @@ class _File:
         self.content = content
         try:
             document = decode(content)
-        except YAMLError as error:
+            self.config = Config.parse(document, "top level")
+        except (YAMLError, ConfigError) as error:
             raise ConfigError(f"{where}: {error}") from None
-        self.config = Config.parse(document, where)
         self.document: dict[str, Any] = document or {}
 
     def read(self, name: str, path: str) -> bytes:

@@ -1,13 +1,14 @@
 """The fields of a kubeconfig, and the rules of client-go's `clientcmd` for which fields may be combined.
 
-kubectl ignores fields that it does not know. This module rejects them, because an ignored field might have been meant
-to restrict what the client can do. Error messages and reprs never show values, because a user may put a secret into any
-field by mistake.
+kubectl ignores fields that it does not know. We warn of them, and in a `user` we reject them, because a misspelling
+there changes who we are. Messages and reprs never show values, because a user may put a secret into any field by
+mistake.
 """
 
+import logging
 import re
-from functools import cache
-from typing import Any, Self
+from functools import cache, lru_cache
+from typing import Any, ClassVar, Self
 
 import msgspec
 
@@ -16,6 +17,8 @@ from informers.errors import ConfigError
 _EXEC_V1 = "client.authentication.k8s.io/v1"
 _EXEC_V1BETA1 = "client.authentication.k8s.io/v1beta1"
 _FIELD_NAME = re.compile(r"[A-Za-z_-]{1,32}")
+
+_log = logging.getLogger(__name__)
 
 
 def decode(content: bytes) -> Any:
@@ -31,16 +34,31 @@ def decode(content: bytes) -> Any:
 class Section(msgspec.Struct, rename="kebab"):
     """The base class for the sections of a kubeconfig. As in Go, a field that is null or empty counts as not set."""
 
+    is_strict: ClassVar[bool] = False
+    """Whether an unknown field, at any depth, is an error instead of a warning."""
+
     def __repr__(self) -> str:
         return f"<{type(self).__name__}>"
 
     @classmethod
     def parse(cls, value: object, where: str) -> Self:
-        """Validate and convert a mapping. Raises a ConfigError that starts with `where`."""
+        """Validate and convert a mapping. `where` starts the message of a ConfigError or of a warning."""
+        unknown: list[str] = []
+        known = _known_fields({} if value is None else value, _schema_of(cls), unknown)
+        if unknown:
+            report_unknown(f"{where}: {unknown[0]}", is_error=cls.is_strict)
         try:
-            return msgspec.convert(_known_fields({} if value is None else value, _schema_of(cls)), cls)
+            return msgspec.convert(known, cls)
         except msgspec.ValidationError as error:
             raise ConfigError(f"{where}: {error}") from None
+
+
+@lru_cache(maxsize=1024)  # a kubeconfig is parsed again whenever its credentials expire
+def report_unknown(message: str, *, is_error: bool) -> None:
+    """Raise ConfigError for an unknown field, or warn of it once."""
+    if is_error:
+        raise ConfigError(message)
+    _log.warning("ignoring a part of the kubeconfig: %s", message)
 
 
 @cache  # each inspection leaves reference cycles behind, and a hub reads a kubeconfig for each connection
@@ -48,21 +66,22 @@ def _schema_of(cls: type) -> msgspec.inspect.Type:
     return msgspec.inspect.type_info(cls)
 
 
-def _known_fields(value: object, schema: msgspec.inspect.Type) -> object:
-    """Return `value` without the fields that are null. Raises ValidationError for a field that `schema` lacks."""
+def _known_fields(value: object, schema: msgspec.inspect.Type, unknown: list[str]) -> object:
+    """Return `value` without the fields that are null or that `schema` lacks. Describe the latter in `unknown`."""
     match schema, value:
         case msgspec.inspect.UnionType(types=[optional, _]), _:
-            return _known_fields(value, optional)
+            return _known_fields(value, optional, unknown)
         case msgspec.inspect.ListType(item_type=item_type), list(items):
-            return [_known_fields(item, item_type) for item in items]
+            return [_known_fields(item, item_type, unknown) for item in items]
         case msgspec.inspect.StructType(fields=fields), dict(given):
             known = {field.encode_name: field.type for field in fields}
-            for name in sorted(given.keys() - known):
+            if others := sorted(given.keys() - known):
                 # A misplaced comma or a missing space can make YAML parse a secret as a mapping key without a value. To
                 # avoid revealing a secret, quote the key only if it has a value and looks like a field name.
-                shown = f" {name!r}" if given[name] is not None and _FIELD_NAME.fullmatch(name) else ""
-                raise msgspec.ValidationError(f"unsupported field{shown} (supported: {', '.join(known)})")
-            return {name: _known_fields(item, known[name]) for name, item in given.items() if item is not None}
+                shown = [f" {name!r}" for name in others if given[name] is not None and _FIELD_NAME.fullmatch(name)]
+                unknown.append(f"unsupported field{','.join(shown[:5])} (supported: {', '.join(known)})")
+            present = (name for name in known if given.get(name) is not None)
+            return {name: _known_fields(given[name], known[name], unknown) for name in present}
     return value
 
 
@@ -171,6 +190,8 @@ class AuthProvider(Section):
 
 class User(Section):
     """The credentials of a user, and optionally another user to impersonate."""
+
+    is_strict = True
 
     client_certificate: str = ""
     client_certificate_data: str = ""

@@ -27,6 +27,8 @@ _LONGEST_RESPONSE = 1 << 20
 class OidcConfig(Section):
     """The ``config`` of the oidc auth provider in a kubeconfig."""
 
+    is_strict = True
+
     idp_issuer_url: str
     client_id: str
     client_secret: str = ""

@@ -110,9 +110,9 @@ FILES = {
     "token read as an alias": yaml_user(ConfigError, f"token: *{SECRET}"),
     "token read as a key": yaml_user(ConfigError, f"{{token {SECRET}}}"),
     "token read as the user": yaml_user(ConfigError, f"token:{SECRET}"),
-    "unknown field": Case(ConfigError, kubectl=OK, top={"new": SECRET}),
-    "unknown field of a context": Case(ConfigError, kubectl=OK, context={"new": SECRET}),
-    "unknown field of a cluster": Case(ConfigError, kubectl=OK, cluster={"new": SECRET}),
+    "unknown field": Case(OK, top={"new": SECRET}),
+    "unknown field of a context": Case(OK, context={"new": SECRET}),
+    "unknown field of a cluster": Case(OK, cluster={"new": SECRET}),
     "unknown field of a user": Case(ConfigError, kubectl=OK, user={"token": SECRET, "As": "bob"}),
     "field beside the user": yaml_user(ConfigError, f"token: {SECRET}\n  as: bob", kubectl=OK),
 }
@@ -338,7 +338,7 @@ PLUGINS = {
     "with as": plugin(ISSUED | {"acts_as": {"user": ["bob"]}}, user={"as": "bob"}),
     "over http": plugin(PLAIN, server=f"http://{PEER}", check="false"),
     "unknown field": plugin(ConfigError, {"new": SECRET}, kubectl=ISSUED),
-    "unknown field of the status": plugin(ConfigError, output=credential(token=SECRET, new=SECRET), kubectl=OK),
+    "unknown field of the status": plugin(OK, output=credential(token=SECRET, new=SECRET)),
 }
 
 

@@ -40,6 +40,13 @@ def test_commands_files_and_unverified_servers_need_trust(field, document):
         Client.from_kubeconfig_text(json.dumps(document))
 
 
+def test_an_unknown_field_outside_the_user_is_named_in_one_warning(caplog):
+    for _ in range(2):
+        Client.from_kubeconfig_text(json.dumps(config(**{"min-connection-pool-size": 3}))).close()
+    (message,) = caplog.messages
+    assert "cluster 'a': unsupported field 'min-connection-pool-size'" in message
+
+
 def test_a_plugin_runs_only_with_trust(tmp_path):
     credential = json.dumps({"apiVersion": VERSION, "kind": "ExecCredential", "status": {"token": "t"}})
     program = f"open({str(tmp_path / 'ran')!r}, 'w').close(); print({credential!r})"
