@@ -16,7 +16,7 @@ SUBRESOURCES = ("approval", "binding", "finalize", "scale", "status")
 TRAITS = {
     "generation": r"\.Generation = 1\b",
     "returns_deleted": r"ReturnDeletedObject: +true",
-    "conditional_update": r"\) AllowUnconditionalUpdate\(.*\n(\s*//.*\n)*\s*return false",
+    "conditional_update": r"\) AllowUnconditionalUpdate\(.*\n((\t.*)?\n)*\treturn false.*\n}",
 }
 """What discovery does not show, and how to recognize it in a kind's package below `pkg/registry`."""
 EXTENSION_SERVERS = {
