@@ -9,6 +9,17 @@ CertificateSigningRequest:
     request: LS0tLS1CRUdJTiBDRVJUSUZJQ0FURSBSRVFVRVNULS0tLS0KTUlHTE1EOENBUUF3RERFS01BZ0dBMVVFQXd3QllUQXFNQVVHQXl0bGNBTWhBSGRFVEVxVVo0aC8vTWR0aGc0ZwpFU1lyMFBaYUJqNitxZjlIQ1lLeWxqOHdvQUF3QlFZREsyVndBMEVBbSsydnlnNHZJem9aN21TLzRDQ1czelpJCktTOVF4WENreFYwM0hXWjV2SHVZcjFhK25mdVZ1V1ptanN3YWFSRkxaSTFzaDRwT0RhOHU5dWwxL0cvTERRPT0KLS0tLS1FTkQgQ0VSVElGSUNBVEUgUkVRVUVTVC0tLS0tCg==
 ClusterRoleBinding: &binding
   roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: absent}
+ClusterTrustBundle:
+  spec:
+    trustBundle: |
+      -----BEGIN CERTIFICATE-----
+      MIHuMIGhoAMCAQICFHKfaTDaIzlTd7qQanOs+yD0cRHbMAUGAytlcDAMMQowCAYD
+      VQQDDAFhMCAXDTI3MDEwOTE3MjIzMVoYDzIxMjYxMjE2MTcyMjMxWjAMMQowCAYD
+      VQQDDAFhMCowBQYDK2VwAyEAjC/qCw8hiDZZB7YbBYDLVjN+nDk3YQV8LNp3UMjP
+      i2ajEzARMA8GA1UdEwEB/wQFMAMBAf8wBQYDK2VwA0EAsMrjaOMWik6eeFVY4TdP
+      yCqMg8D8IYePsy9nT7sLjVXOeGfi1CS9iNmJtQzZDirmX4j0UjnglB6bHGnhc4QP
+      BQ==
+      -----END CERTIFICATE-----
 ControllerRevision: {revision: 1, data: {}}
 CronJob:
   spec:
@@ -35,6 +46,8 @@ DaemonSet: &workload
       spec: &pod {nodeName: nowhere, containers: [{name: a, image: a}]}
 Deployment: *workload
 DeviceClass: {spec: {}}
+DeviceTaintRule:
+  spec: {deviceSelector: {driver: absent.example.com}, taint: {key: a, effect: NoSchedule}}
 EndpointSlice: {addressType: IPv4, endpoints: []}
 FlowSchema:
   spec: {priorityLevelConfiguration: {name: global-default}}
@@ -53,7 +66,7 @@ MutatingAdmissionPolicy:
     matchConstraints: &nothing
       resourceRules: [{apiGroups: [absent.example.com], apiVersions: [v1], operations: [CREATE], resources: [things]}]
     reinvocationPolicy: Never
-    mutations: [{patchType: JSONPatch, jsonPatch: {expression: "[]"}}]
+    mutations: [{patchType: JSONPatch, jsonPatch: {expression: "[JSONPatch{op: 'remove', path: '/a'}]"}}]
 MutatingAdmissionPolicyBinding:
   spec: {policyName: absent}
 PersistentVolume:
@@ -61,6 +74,16 @@ PersistentVolume:
 PersistentVolumeClaim:
   spec: {accessModes: [ReadWriteOnce], storageClassName: other, resources: {requests: {storage: 1Gi}}}
 Pod: {spec: *pod}
+PodCertificateRequest:
+  spec:
+    signerName: example.com/absent
+    podName: a
+    podUID: a
+    serviceAccountName: a
+    serviceAccountUID: a
+    nodeName: nowhere
+    nodeUID: a
+    stubPKCS10Request: MIGLMD8CAQAwDDEKMAgGA1UEAwwBYTAqMAUGAytlcAMhAHdETEqUZ4h//Mdthg4gESYr0PZaBj6+qf9HCYKylj8woAAwBQYDK2VwA0EAm+2vyg4vIzoZ7mS/4CCW3zZIKS9QxXCkxV03HWZ5vHuYr1a+nfuVuWZmjswaaRFLZI1sh4pODa8u9ul1/G/LDQ==
 PodTemplate: {template: *template}
 PriorityLevelConfiguration:
   spec: {type: Limited, limited: {nominalConcurrencyShares: 1, limitResponse: {type: Reject}}}
@@ -77,6 +100,8 @@ Service: {spec: {clusterIP: None}}
 ServiceCIDR: {spec: {cidrs: [192.0.2.252/30]}}
 StatefulSet: *workload
 StorageClass: {provisioner: example.com/absent}
+StorageVersionMigration:
+  spec: {resource: {group: absent.example.com, resource: things}}
 ValidatingAdmissionPolicy:
   spec: {matchConstraints: *nothing, validations: [{expression: "true"}]}
 ValidatingAdmissionPolicyBinding:

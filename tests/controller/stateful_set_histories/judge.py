@@ -64,7 +64,10 @@ def remains(state: State) -> Iterator[str]:
 
 def _comparable(spec: Json) -> Json:
     """Return a spec in which defaults, the sizes of volumes and the annotations of others make no difference."""
-    return {"minReadySeconds": 0} | spec | _immutable_fields(spec) | {"template": _template(spec)}
+    strategy = spec.get("updateStrategy", {})
+    strategy = strategy | {"rollingUpdate": {"maxUnavailable": 1} | strategy.get("rollingUpdate", {})}
+    defaulted = {"minReadySeconds": 0} | spec | ({"updateStrategy": strategy} if "updateStrategy" in spec else {})
+    return defaulted | _immutable_fields(spec) | {"template": _template(spec)}
 
 
 def _template(spec: Json) -> Json:
