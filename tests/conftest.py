@@ -41,8 +41,10 @@ IN_OWN_PROCESS = "PYSEDNA_TEST_IN_OWN_PROCESS"
 
 
 def pytest_configure() -> None:
-    """Prepare what the processes that tests start inherit: the kubectl of `make kube`, a timeout, and Ctrl-C."""
-    os.environ["PATH"] = os.pathsep.join([str(cache_directory(Settings.from_environment())), *os.get_exec_path()])
+    """Prepare what the processes that tests start inherit: the control plane's kubectl, a timeout, and Ctrl-C."""
+    settings = Settings.from_environment()
+    folders = filter(None, [settings.assets, cache_directory(settings)])
+    os.environ["PATH"] = os.pathsep.join([*(str(folder.absolute()) for folder in folders), *os.get_exec_path()])
     os.environ.setdefault(START_TIMEOUT, "5m")  # beside other tests, kube-apiserver has needed more than a minute
     # A shell that runs the tests in the background makes them ignore it.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:

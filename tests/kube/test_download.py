@@ -1,4 +1,4 @@
-"""`pysedna install-kube`, against a conda channel on the loopback interface whose programs are scripts."""
+"""`pysedna install-kube`, against a conda channel and a download site on loopback, whose programs are scripts."""
 
 import hashlib
 import io
@@ -25,6 +25,7 @@ from tests.support.command_line import CliRunner
 pytestmark = pytest.mark.kube  # `make kube` installs py-rattler
 
 PLATFORM = str(pytest.importorskip("rattler").Subdir.current())
+RELEASE = f"/channel/release/v1.38.2/bin/linux/{'amd64' if PLATFORM == 'linux-64' else 'arm64'}"
 LAST = f"{PACKAGES[-1].name}-{PACKAGES[-1].version}-0.tar.bz2"
 
 
@@ -48,6 +49,10 @@ class Channel(ThreadingHTTPServer):
         self.files, self.index, self.requests = {}, {}, []
         self.flowing, self.stalled = threading.Event(), threading.Event()
         self.flowing.set()
+        self.site = {"/channel/release/stable-1.38.txt": b"v1.38.2"}
+        for name in ("kube-apiserver", "kube-controller-manager", "kubectl"):
+            data = self.site[f"{RELEASE}/{name}"] = f"#!/bin/sh\necho {name} v1.38.2\n".encode()
+            self.site[f"{RELEASE}/{name}.sha256"] = hashlib.sha256(data).hexdigest().encode()
         for package in PACKAGES:
             name = f"{package.name}-{package.version}-0.tar.bz2"
             data = self.files[name] = archive_of(package)
@@ -72,6 +77,7 @@ class Handler(BaseHTTPRequestHandler):
             channel.flowing.wait()
             return
         body = json.dumps({"packages": channel.index}).encode() if name == "repodata.json" else channel.files.get(name)
+        body = body or channel.site.get(self.path)
         self.send_response(200 if body else 404)
         self.end_headers()
         self.wfile.write(body or b"")
@@ -101,9 +107,9 @@ def cached() -> list[str]:
     return sorted(path.name for path in Settings.from_environment().cache.rglob("*") if path.is_file())
 
 
-def assert_fails(channel: str, message: str) -> str:
+def assert_fails(channel: str, message: str, version: str | None = None) -> str:
     with pytest.raises(InstallError, match=message) as caught:
-        install_binaries(channel=channel)
+        install_binaries(version=version, mirror=channel, channel=channel)
     assert cached() == ["lock"]
     return str(caught.value)
 
@@ -112,6 +118,37 @@ def test_the_command_keeps_only_the_programs_and_prints_their_folder(channel: Ch
     result = CliRunner().invoke(cli, ["install-kube", "--channel", channel.url])
     assert cached() == ["etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "lock"]
     assert subprocess.check_output([Path(result.stdout.strip(), "kubectl")]) == b"kubectl\n"
+
+
+@pytest.mark.parametrize("version", ["1.38.2", "v1.38.2", "1.38"])
+def test_another_version_comes_from_the_download_site_with_our_etcd(channel: Channel, version: str) -> None:
+    sources = ["--channel", channel.url, "--mirror", channel.url]
+    folder = Path(CliRunner().invoke(cli, ["install-kube", "--version", version, *sources]).stdout.strip())
+    assert cached() == ["etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "lock"]
+    assert [subprocess.check_output([folder / name]) for name in ("kubectl", "etcd")] == [
+        b"kubectl v1.38.2\n",
+        b"etcd\n",
+    ]
+    assert install_binaries(version=version, mirror="http://127.0.0.1:1", channel="http://127.0.0.1:1") == folder
+
+
+@pytest.mark.parametrize(
+    ("file", "content", "message"),
+    [
+        ("kubectl", b"other", "kubectl: expected SHA-256"),
+        ("kubectl.sha256", b"<html>" * 1000, "kubectl.sha256: expected .* bytes"),
+        ("kube-apiserver.sha256", None, "404.*check that this version exists"),
+    ],
+    ids=["changed", "no checksum", "missing"],
+)
+def test_a_bad_release_installs_nothing(channel: Channel, file: str, content: bytes | None, message: str) -> None:
+    channel.site[f"{RELEASE}/{file}"] = content
+    assert_fails(channel.url, message, "1.38.2")
+
+
+def test_a_mirror_without_a_version_is_rejected(channel: Channel) -> None:
+    result = CliRunner().invoke(cli, ["install-kube", "--channel", channel.url, "--mirror", channel.url])
+    assert (result.exit_code, channel.requests) == (2, [])
 
 
 def test_progress_rises_to_the_size_of_all_packages(channel: Channel) -> None:

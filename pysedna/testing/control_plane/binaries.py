@@ -2,56 +2,111 @@
 
 Each program is looked up in these places, in order: the program's own environment variable (``TEST_ASSET_ETCD``, ...),
 the directory ``KUBEBUILDER_ASSETS``, and the cache of `pysedna install-kube`. The programs need not come from the same
-place. For example, envtest's asset directories contain no kube-controller-manager, so that program can come from the
-cache while the other two come from envtest.
+place. For example, envtest's asset directories contain no kube-controller-manager, so that program comes from the
+installed version that matches the API server.
 """
 
 import os
+import re
+import subprocess
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from informers.support import trusted_path
-from pysedna.testing.control_plane.errors import BinariesMissingError
+from pysedna.testing.control_plane.errors import BinariesMissingError, SettingError
 from pysedna.testing.control_plane.settings import ASSETS, PROGRAMS, Settings, variable
 
 KUBERNETES_VERSION = "1.34.3"
 ETCD_VERSION = "3.4.16"
+ETCD, API_SERVER, CONTROLLER_MANAGER = PROGRAMS
+
+_OLDEST_MINOR = 30
+_VERSION = re.compile(r"v?(1\.([0-9]+)(\.[0-9]+(-(alpha|beta|rc)\.[0-9]+)?)?)")
 
 
-def cache_directory(settings: Settings) -> Path:
-    """Return the cache directory for the pinned versions of Kubernetes and etcd."""
-    return settings.cache / f"{KUBERNETES_VERSION}-etcd-{ETCD_VERSION}"
+def parse_version(text: str) -> str:
+    """Return a version of Kubernetes, such as 1.37 or 1.37.2, without its "v". Raises SettingError if it is invalid."""
+    if (found := _VERSION.fullmatch(text)) is None or int(found[2]) < _OLDEST_MINOR:
+        raise SettingError(f"expected a version of Kubernetes from 1.{_OLDEST_MINOR} on, such as 1.37.0, got {text!r}")
+    return found[1]
+
+
+def cache_directory(settings: Settings, version: str = KUBERNETES_VERSION) -> Path:
+    """Return the directory in the cache for a release of Kubernetes, by default for the pinned one."""
+    return settings.cache / f"{version}-etcd-{ETCD_VERSION}"
+
+
+def installed(settings: Settings, version: str) -> Path | None:
+    """Return the directory of an installed version, or None. A version such as 1.37 matches its newest release."""
+    pattern = cache_directory(settings, f"{version}.*" if version.count(".") == 1 else version).name
+    found = [each for each in settings.cache.glob(pattern) if all(is_program(each / name) for name in PROGRAMS)]
+    return trusted_path(max(found, key=_release_order)) if found else None
+
+
+def _release_order(directory: Path) -> tuple[int, bool, str]:
+    release, _, stage = directory.name.partition("-etcd-")[0].partition("-")
+    return int(release.rpartition(".")[2]), not stage, stage
+
+
+def with_version(settings: Settings, version: str) -> Settings:
+    """Return settings that select an installed version of Kubernetes. Raises BinariesMissingError if there is none."""
+    if (directory := installed(settings, version)) is None:
+        raise BinariesMissingError(f"Kubernetes {version} is not installed: {_advice(version)}")
+    own_etcd = {name: path for name, path in settings.programs.items() if name == ETCD}
+    return replace(settings, assets=directory, programs=own_etcd)
 
 
 def find_binaries(settings: Settings, programs: Sequence[str] = PROGRAMS) -> Mapping[str, Path]:
     """Return the path of each program.
 
-    Raises BinariesMissingError if a program is not found, and PermissionError if the cache belongs to another user.
+    :raises BinariesMissingError: a program is not found
+    :raises SettingError: Kubernetes does not allow the version of the controllers under that of the API server
+    :raises PermissionError: the cache belongs to another user
     """
-    found: dict[str, Path] = {}
-    missing: list[str] = []
-    for name in programs:
-        path = _find(name, settings)
-        if path is None:
-            missing.append(name)
-        else:
-            found[name] = path
-    if missing:
-        where = f"{cache_directory(settings)}" + (f" and {ASSETS}={settings.assets}" if settings.assets else "")
-        raise BinariesMissingError(f"{', '.join(missing)} not found in {where}: run `pysedna install-kube`")
+    minor = minor_version(server) if (server := _given(API_SERVER, settings)) else 0
+    version = f"1.{minor}" if minor else ""
+    cache = (installed(settings, version) if version else None) or cache_directory(settings)
+    found = {name: path for name in programs if (path := _given(name, settings) or _cached(cache / name))}
+    if missing := [name for name in programs if name not in found]:
+        where = f"{cache}" + (f" and {ASSETS}={settings.assets}" if settings.assets else "")
+        raise BinariesMissingError(f"{', '.join(missing)} not found in {where}: {_advice(version)}")
+    if API_SERVER in found and CONTROLLER_MANAGER in found:
+        _check_skew(found[API_SERVER], found[CONTROLLER_MANAGER])
     return found
 
 
-def _find(name: str, settings: Settings) -> Path | None:
+def _check_skew(server: Path, controllers: Path) -> None:
+    """Enforce the skew policy of Kubernetes. Controllers that are too old drop new fields from the pods they create."""
+    new, old = minor_version(server), minor_version(controllers)
+    if new and old and old not in (new, new - 1):
+        raise SettingError(
+            f"Kubernetes does not allow the controllers of 1.{old} ({controllers}) under the API server of 1.{new} "
+            f"({server}): {_advice(f'1.{new}')}"
+        )
+
+
+def minor_version(program: Path) -> int:
+    """Return the minor version of a program of Kubernetes, such as 37, or 0 if the program reports none."""
+    output = subprocess.run([program.absolute(), "--version"], capture_output=True, check=False).stdout
+    return int(found[1]) if (found := re.search(rb"v1\.([0-9]+)", output)) else 0
+
+
+def _advice(version: str) -> str:
+    return f"run `pysedna install-kube --version {version}`" if version else "run `pysedna install-kube`"
+
+
+def _given(name: str, settings: Settings) -> Path | None:
     if name in settings.programs:
         path = settings.programs[name]
         if not is_program(path):
             raise BinariesMissingError(f"{variable(name)}={path}: not an executable file")
         return path
-    if settings.assets and is_program(settings.assets / name):
-        return settings.assets / name
-    cached = cache_directory(settings) / name
-    return trusted_path(cached) if is_program(cached) else None
+    return settings.assets / name if settings.assets and is_program(settings.assets / name) else None
+
+
+def _cached(path: Path) -> Path | None:
+    return trusted_path(path) if is_program(path) else None
 
 
 def is_program(path: Path) -> bool:

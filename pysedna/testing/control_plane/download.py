@@ -1,12 +1,14 @@
-"""Installs the programs of the control plane, and kubectl, from conda-forge into the cache.
+"""Installs the programs of the control plane, and kubectl, into the cache.
 
-These programs need no other packages, so no conda environment is created. Each package is downloaded, verified and
-unpacked, and only its programs are kept. The cache directory is put in place with a single rename, so it is either
-complete or absent.
+etcd and the pinned version of Kubernetes come from conda-forge. These programs need no other packages, so no conda
+environment is created: each package is downloaded, verified and unpacked, and only its programs are kept. Any other
+version comes from Kubernetes' own download site. A directory of the cache is put in place with a single rename, so it
+is either complete or absent.
 """
 
 import asyncio
 import hashlib
+import platform
 import re
 import shutil
 import time
@@ -17,7 +19,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from informers.support import checked, make_trusted_directory, needs_extra
-from pysedna.testing.control_plane.binaries import ETCD_VERSION, KUBERNETES_VERSION, cache_directory, is_program
+from pysedna.testing.control_plane.binaries import (
+    ETCD_VERSION,
+    KUBERNETES_VERSION,
+    cache_directory,
+    installed,
+    is_program,
+    parse_version,
+)
 from pysedna.testing.control_plane.errors import InstallError
 from pysedna.testing.control_plane.settings import ASSETS, Settings
 
@@ -62,6 +71,9 @@ PACKAGES = (
     ),
 )
 
+DOWNLOAD_SITE = "https://dl.k8s.io"
+
+_MAX_PROGRAM_BYTES, _MAX_TEXT_BYTES = 2**30, 2**10
 _INDEX_SECONDS = 180
 _STALL_SECONDS = 60
 _PROGRESS_SECONDS = 0.1
@@ -71,7 +83,12 @@ _CHECK_NETWORK = f"check the network connection and HTTPS_PROXY, or {_USE_OTHER_
 
 @checked
 def install_binaries(
-    settings: Settings | None = None, *, channel: str = "conda-forge", progress: Progress = lambda done, total: None
+    settings: Settings | None = None,
+    *,
+    version: str | None = None,
+    mirror: str = DOWNLOAD_SITE,
+    channel: str = "conda-forge",
+    progress: Progress = lambda done, total: None,
 ) -> Path:
     """Install etcd, kube-apiserver, kube-controller-manager and kubectl into the cache, and return their directory.
 
@@ -79,14 +96,26 @@ def install_binaries(
     installs the programs and the others wait for it.
 
     :param settings: the location of the cache; by default it is read from the environment variables
-    :param channel: the name or URL of conda-forge or a mirror
-    :param progress: a function that is called with the number of bytes downloaded so far and the total number of bytes
-    :raises InstallError: the extra ``kube`` is missing, the channel is unreachable or lacks a package for this
-        platform, or a checksum does not match
+    :param version: a version to download from Kubernetes' own site, such as "1.37.2". "1.37" means the newest installed
+        release of 1.37, or else the newest published one. By default, a pinned version comes from `channel`
+    :param mirror: the URL of the site for `version`
+    :param channel: the name or URL of conda-forge or a mirror. etcd always comes from there
+    :param progress: a function that is called with the number of bytes downloaded so far and the total number of bytes.
+        With `version`, the total is unknown and given as 0
+    :raises SettingError: the version is invalid
+    :raises InstallError: the extra ``kube`` is missing, a server is unreachable or lacks a program for this platform,
+        or a checksum does not match
     :raises OSError: the cache cannot be written
     """
     settings = settings or Settings.from_environment()
-    return install_packages(PACKAGES, cache_directory(settings), channel=channel, progress=progress)
+    if version is None:
+        return install_packages(PACKAGES, cache_directory(settings), channel=channel, progress=progress)
+    version = parse_version(version)
+    with _staging_directory(settings.cache) as staging:
+        if (directory := installed(settings, version)) is None or not _is_complete(PACKAGES, directory):
+            release = asyncio.run(_install_release(version, mirror, channel, staging, progress))
+            _put_in_place(staging, directory := cache_directory(settings, release))
+    return directory
 
 
 def install_packages(
@@ -104,9 +133,13 @@ def install_packages(
         with _staging_directory(directory.parent) as staging:
             if not _is_complete(packages, directory):
                 asyncio.run(_install(packages, channel, staging, progress))
-                shutil.rmtree(directory, ignore_errors=True)
-                (staging / "bin").rename(directory)
+                _put_in_place(staging, directory)
     return directory
+
+
+def _put_in_place(staging: Path, directory: Path) -> None:
+    shutil.rmtree(directory, ignore_errors=True)
+    (staging / "bin").rename(directory)
 
 
 def _is_complete(packages: Sequence[Package], directory: Path) -> bool:
@@ -130,6 +163,33 @@ def _staging_directory(cache: Path) -> Iterator[Path]:
             shutil.rmtree(staging, ignore_errors=True)
 
 
+async def _install_release(version: str, mirror: str, channel: str, staging: Path, progress: Progress) -> str:
+    """Install our etcd, and the other programs from the download site. Return the full version, such as 1.37.2."""
+    etcd, *others = PACKAGES
+    site, paths = f"{mirror.rstrip('/')}/release", [staging / "bin" / name for each in others for name in each.programs]
+    if version.count(".") == 1:
+        version = parse_version(await _first_word(f"{site}/stable-{version}.txt", staging))
+    architecture = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+
+    def report() -> None:
+        progress(sum(map(_size, paths)), 0)
+
+    for path in paths:
+        url = f"{site}/v{version}/bin/linux/{architecture}/{path.name}"
+        sha256 = await _first_word(f"{url}.sha256", staging)
+        await _download(url, path, _MAX_PROGRAM_BYTES, report)
+        _verify(path, sha256)
+        path.chmod(0o755)
+    await _install([etcd], channel, staging, lambda done, total: progress(sum(map(_size, paths)) + done, 0))
+    return version
+
+
+async def _first_word(url: str, staging: Path) -> str:
+    file = staging / url.rpartition("/")[2]
+    await _download(url, file, _MAX_TEXT_BYTES, lambda: None)
+    return next(iter(file.read_text("ascii", "replace").split()), "")
+
+
 async def _install(packages: Sequence[Package], channel: str, staging: Path, progress: Progress) -> None:
     with needs_extra("kube", "installing the control plane"):
         from rattler.package_streaming import extract
@@ -138,8 +198,9 @@ async def _install(packages: Sequence[Package], channel: str, staging: Path, pro
     archives = [staging / Path(record.file_name).name for record in records]
     total = sum(record.size or 0 for record in records)
     for package, record, archive in zip(packages, records, archives, strict=True):
-        await _download(record, archive, lambda: progress(sum(map(_size, archives)), total))
-        _verify(archive, record.sha256 or b"")
+        limit = record.size or _MAX_PROGRAM_BYTES
+        await _download(record.url, archive, limit, lambda: progress(sum(map(_size, archives)), total))
+        _verify(archive, (record.sha256 or b"").hex())
         extract(archive, staging / package.name)
         for program in package.programs:
             (staging / package.name / "bin" / program).rename(staging / "bin" / program).chmod(0o755)
@@ -150,59 +211,58 @@ async def _find_builds(packages: Sequence[Package], channel: str, index_cache: P
     """Look up the build of each package for this platform."""
     from rattler import Gateway, Subdir
 
-    platform = Subdir.current()
+    subdir = Subdir.current()
     specs = [f"{package.name} =={package.version}" for package in packages]
     try:
         async with asyncio.timeout(_INDEX_SECONDS):
-            found = await Gateway(cache_dir=index_cache).query([channel], [platform], specs, recursive=False)
+            found = await Gateway(cache_dir=index_cache).query([channel], [subdir], specs, recursive=False)
     except Exception as error:  # noqa: BLE001 - the exceptions of py-rattler have no common base
         raise InstallError(f"cannot read the conda channel ({_reason(error)}): {_CHECK_NETWORK}") from None
     records = [record for source in found for record in source]
-    return [_select_build(package, records, str(platform)) for package in packages]
+    return [_select_build(package, records, str(subdir)) for package in packages]
 
 
-def _select_build(package: Package, records: list[RepoDataRecord], platform: str) -> RepoDataRecord:
-    pinned = package.sha256.get(platform)
+def _select_build(package: Package, records: list[RepoDataRecord], subdir: str) -> RepoDataRecord:
+    pinned = package.sha256.get(subdir)
     builds = [
         record
         for record in records
         if record.name.normalized == package.name and record.sha256 and pinned in (None, record.sha256.hex())
     ]
     if not builds:
-        description = f"{package.name} {package.version} for {platform}" + (f" with SHA-256 {pinned}" if pinned else "")
+        description = f"{package.name} {package.version} for {subdir}" + (f" with SHA-256 {pinned}" if pinned else "")
         raise InstallError(f"the conda channel has no {description}: {_USE_OTHER_PROGRAMS}")
     return max(builds, key=lambda record: record.build_number)
 
 
-async def _download(record: RepoDataRecord, archive: Path, report: Callable[[], None]) -> None:
-    """Download a package to the file `archive`.
+async def _download(url: str, file: Path, limit: int, report: Callable[[], None]) -> None:
+    """Download a file. There is no overall time limit: this fails if data stops arriving, or exceeds `limit` bytes."""
+    with needs_extra("kube", "installing the control plane"):
+        from rattler import Client
+        from rattler.package_streaming import download_to_path
 
-    The download has no overall time limit. It fails if data stops arriving, or if the file grows beyond the size given
-    in the channel's index.
-    """
-    from rattler import Client
-    from rattler.package_streaming import download_to_path
-
-    download = asyncio.create_task(download_to_path(Client.default_client(), record.url, archive))
+    download = asyncio.create_task(download_to_path(Client.default_client(), url, file))
     size, last_growth = 0, time.monotonic()
     while not download.done():  # if this loop raises an exception, asyncio.run cancels the download task
         await asyncio.wait([download], timeout=_PROGRESS_SECONDS)
-        if _size(archive) > size:
-            size, last_growth = _size(archive), time.monotonic()
+        if _size(file) > size:
+            size, last_growth = _size(file), time.monotonic()
             report()
-        if record.size and size > record.size:
-            raise InstallError(f"{archive.name}: expected {record.size} bytes, got more")
+        if size > limit:
+            raise InstallError(f"{file.name}: expected {limit} bytes at most, got more")
         if time.monotonic() - last_growth > _STALL_SECONDS:
-            raise InstallError(f"cannot download {archive.name} (no data for {_STALL_SECONDS} s): {_CHECK_NETWORK}")
+            raise InstallError(f"cannot download {file.name} (no data for {_STALL_SECONDS} s): {_CHECK_NETWORK}")
     if error := download.exception():
-        raise InstallError(f"cannot download {archive.name} ({_reason(error)}): {_CHECK_NETWORK}") from None
+        reason = _reason(error)
+        advice = "check that this version exists for this platform" if "404" in reason else _CHECK_NETWORK
+        raise InstallError(f"cannot download {file.name} ({reason}): {advice}") from None
 
 
-def _verify(archive: Path, sha256: bytes) -> None:
-    with archive.open("rb") as file:
-        actual = hashlib.file_digest(file, "sha256").digest()
+def _verify(file: Path, sha256: str) -> None:
+    with file.open("rb") as stream:
+        actual = hashlib.file_digest(stream, "sha256").hexdigest()
     if actual != sha256:
-        raise InstallError(f"{archive.name}: expected SHA-256 {sha256.hex()}, got {actual.hex()}")
+        raise InstallError(f"{file.name}: expected SHA-256 {sha256}, got {actual}")
 
 
 def _size(path: Path) -> int:

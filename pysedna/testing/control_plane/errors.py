@@ -6,7 +6,7 @@ ControlPlaneError
 ├── ServerStartError        a server did not start; the message has the end of its log
 ├── ServerNotRunningError   the call needs a running control plane
 ├── ExternalClusterError    the call is not allowed on the cluster of USE_EXISTING_CLUSTER
-└── SettingError            (also ValueError) an environment variable has an invalid value
+└── SettingError            (also ValueError) a version or an environment variable is invalid
 """
 
 
@@ -42,4 +42,4 @@ class ExternalClusterError(ControlPlaneError):
 
 
 class SettingError(ControlPlaneError, ValueError):
-    """An environment variable has an invalid value."""
+    """A version or an environment variable is invalid, or the versions of the programs do not fit together."""
