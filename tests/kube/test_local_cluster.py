@@ -14,8 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from informers import Client
+from informers import Client, ForbiddenError
 from pysedna.testing.cluster import LocalCluster, ProcessOptions
+from tests.support.waiting import eventually
 
 PYSEDNA = [sys.executable, "-m", "pysedna"]
 REAL = "--control-plane=real"
@@ -49,6 +50,22 @@ def test_exec_passes_input_output_and_exit_status(real: LocalCluster) -> None:
     command = ["kubectl", "--kubeconfig", real.kubeconfig, "exec", "-i", "process", "--", "sh", "-c", "cat; exit 3"]
     done = subprocess.run(command, input="ping", stdout=subprocess.PIPE, text=True, timeout=WAIT)
     assert (done.returncode, done.stdout) == (3, "ping")
+
+
+@pytest.mark.kube
+def test_a_quota_is_enforced(real: LocalCluster) -> None:
+    quotas, metadata = real.client.resource("v1", "ResourceQuota"), {"name": "a", "namespace": "kube-public"}
+    quota = quotas.create({"metadata": metadata, "spec": {"hard": {"secrets": "0"}}})
+    quotas.wait_until(quota.key, lambda found: bool(found["status"].get("used")), WAIT)
+
+    def is_rejected() -> bool:
+        try:
+            real.client.resource("v1", "Secret").create({"metadata": metadata}, dry_run=True)
+        except ForbiddenError as error:
+            return "exceeded quota" in str(error)
+        return False
+
+    eventually(is_rejected)
 
 
 @pytest.mark.kube

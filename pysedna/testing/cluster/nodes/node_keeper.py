@@ -35,6 +35,7 @@ class OwnNode:
     runtime: str
     about: str
     kubelet_port: int = 0
+    declared_features: Sequence[str] = ()
 
 
 def node_labels(name: str, machine: str = "x86_64") -> dict[str, str]:
@@ -112,6 +113,7 @@ def node_status(node: OwnNode, conditions: Sequence[Mapping[str, Any]], now: str
         "conditions": [{**condition, "lastHeartbeatTime": now} for condition in after],
         "addresses": [{"type": "InternalIP", "address": node.address}, {"type": "Hostname", "address": node.name}],
         "daemonEndpoints": {"kubeletEndpoint": {"Port": node.kubelet_port}},
+        **({"declaredFeatures": [*node.declared_features]} if node.declared_features else {}),
         "capacity": resources,
         "allocatable": resources,
         "nodeInfo": {

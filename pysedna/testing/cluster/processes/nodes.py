@@ -43,6 +43,7 @@ class ProcessNodes:
         self._options = options
         self.addresses = {name: loopback_address(NODES, f"{directory}/{name}", ()) for name in names}
         self.kubelet_ports: Mapping[str, int] = {}
+        self.declared_features: Sequence[str] = ()
         desired = options.private_mounts
         self._private_mounts = can_mount(directory) if desired is None else desired
 
@@ -51,8 +52,9 @@ class ProcessNodes:
         """The description of each node, from which its Node object is created."""
         way = "private mounts" if self._private_mounts else "rewritten paths"
         machine, own = os.uname().machine, {"process.pysedna.io/node": "true"}
+        ports, features = self.kubelet_ports, self.declared_features
         return [
-            OwnNode(name, node_labels(name, machine) | own, address, "process", way, self.kubelet_ports.get(name, 0))
+            OwnNode(name, node_labels(name, machine) | own, address, "process", way, ports.get(name, 0), features)
             for name, address in self.addresses.items()
         ]
 
