@@ -6,7 +6,7 @@ import pytest
 
 from informers import ApiError
 from pysedna.controller import Context, Owns
-from pysedna.testing import FakeClient
+from pysedna.testing import ControlPlane, FakeClient
 from tests.controller.children.apps import APP, MAP, App, Json, child, definition, naming, new_kind
 from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
@@ -37,6 +37,20 @@ def test_an_owner_reference_gets_the_version_that_is_reconciled(reconcile: Any, 
     app.kind = APP
     app.reconcile(reconcile, Owns(MAP, **options))
     assert [reference.api_version for reference in app.get(MAP).owner_references] == [APP[0]]
+
+
+@pytest.mark.kube
+def test_a_child_goes_with_its_owner_although_the_owners_earlier_version_is_gone(control_plane: ControlPlane) -> None:
+    kind, client = new_kind(), control_plane.client
+    control_plane.install_crds([with_beta(kind)])
+    app = App(client, client.resource("v1", "Namespace").create({"metadata": {"generateName": "a"}}).name, beta(kind))
+    app.apply([child(MAP)])
+    control_plane.install_crds([definition(kind)])
+    app.kind = kind
+    app.apply([child(MAP)])
+    control_plane.restart_controllers()
+    client.resource(kind).delete(app.key)
+    eventually(lambda: not app.get(MAP))
 
 
 @pytest.mark.kube  # the embedded cluster does not convert for each field manager

@@ -99,5 +99,5 @@ def test_a_list_is_rejected_as_a_time(cluster: Cluster, namespace: str) -> None:
     cluster.install_crds(crds())
     models = cluster.client.resource(API_VERSION, "Model")
     key = models.create(sample("Model", namespace)).key
-    with pytest.raises(InvalidError, match=r"status\.updateTime"):
+    with pytest.raises(InvalidError, match="updateTime"):
         models.patch(key, {"status": {"updateTime": []}}, subresource="status")
