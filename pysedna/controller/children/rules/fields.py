@@ -219,6 +219,11 @@ def is_set_by(stored: Json, path: Path, manager: str) -> bool:
     return any(entry.get("manager") == manager and _has(entry, path) for entry in _entries(stored))
 
 
+def is_resized(stored: Json, path: Path) -> bool:
+    """Return whether the field at `path` was written through a pod's subresource ``resize``."""
+    return any(entry.get("subresource") == "resize" and _has(entry, path) for entry in _entries(stored))
+
+
 def move_to_version(stored: Json, old: str, new: str) -> list[Json] | None:
     """Return managedFields with the API version `old` replaced by `new`, or None if no entry has the version `old`.
 

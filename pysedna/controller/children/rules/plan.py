@@ -367,7 +367,8 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
     # Check for drift: the manifest is unchanged, but another client has changed one of our fields.
     path = None if changed else fields.lost(body, ours, present)
     if path:
-        verb, cause = "restored", fields.describe_loss(present, path, manager)
+        verb = "kept the resize of" if fields.is_resized(present, path) else "restored"  # see `after_rejection`
+        cause = fields.describe_loss(present, path, manager)
     # The manifest's digest leaves out confidential values, such as a Secret's data, so compare those values directly.
     elif changed or ours is None or _has_other_values(desired, present):
         verb, cause = "updated", CHANGED

@@ -202,7 +202,11 @@ def test_a_manifest_that_cannot_be_created_replaces_nothing(app: App, old: Json,
 
 @pytest.mark.kube
 @pytest.mark.parametrize("replace", [False, True])
-def test_a_pod_keeps_each_resize_and_can_still_be_edited(control_plane: Cluster, replace: bool) -> None:
+def test_a_pod_keeps_each_resize_and_can_still_be_edited(
+    control_plane: Cluster, replace: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level("INFO")
+
     def containers(image: str, memory: str) -> Json:
         return {"containers": [{"name": "main", "image": image, "resources": {"requests": {"memory": memory}}}]}
 
@@ -221,6 +225,7 @@ def test_a_pod_keeps_each_resize_and_can_still_be_edited(control_plane: Cluster,
         reconcile(after)
         assert app.get(POD).uid == created.uid
         assert contains(app.get(POD).to_dict()["spec"], containers(after, memory))
+    assert "kept the resize of Pod" in caplog.text
 
 
 @pytest.mark.kube  # the embedded cluster does not notice that a node port is taken
