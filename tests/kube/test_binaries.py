@@ -95,3 +95,9 @@ def test_a_version_that_is_not_installed_is_not_replaced_by_another(settings: Se
 def test_an_invalid_version_is_rejected(version: str) -> None:
     with pytest.raises(SettingError, match="expected a version"):
         ControlPlane(version=version)
+
+
+def test_a_mistyped_folder_of_assets_is_not_replaced_by_the_cache(settings: Settings, tmp_path: Path) -> None:
+    release(cache_directory(settings), "1.34.3")
+    with pytest.raises(SettingError, match="not a directory"):
+        find_binaries(Settings(cache=settings.cache, assets=tmp_path / "missing"))

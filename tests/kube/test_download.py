@@ -146,9 +146,11 @@ def test_a_bad_release_installs_nothing(channel: Channel, file: str, content: by
     assert_fails(channel.url, message, "1.38.2")
 
 
-def test_a_mirror_without_a_version_is_rejected(channel: Channel) -> None:
-    result = CliRunner().invoke(cli, ["install-kube", "--channel", channel.url, "--mirror", channel.url])
-    assert (result.exit_code, channel.requests) == (2, [])
+@pytest.mark.parametrize(("options", "message"), [([], "needs --version"), (["--version=1.38"], "expected the URL")])
+def test_a_mirror_needs_a_version_and_a_scheme(channel: Channel, options: list[str], message: str) -> None:
+    result = CliRunner().invoke(cli, ["install-kube", "--channel", channel.url, "--mirror", "127.0.0.1:1", *options])
+    assert result.exit_code
+    assert message in result.output
 
 
 def test_progress_rises_to_the_size_of_all_packages(channel: Channel) -> None:

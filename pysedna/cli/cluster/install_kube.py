@@ -9,9 +9,15 @@ import click
 from pysedna.cli.common import Failure, require_linux
 
 
+def _megabytes(done: int | None) -> str:
+    return f"{(done or 0) // 10**6} MB"
+
+
 @click.command("install-kube", short_help="Download a real control plane and kubectl.")
 @click.option("--version", metavar="X.Y[.Z]", help="A version of Kubernetes to download from dl.k8s.io.")
-@click.option("--mirror", metavar="URL", help="A mirror of https://dl.k8s.io, for --version.")
+@click.option(
+    "--mirror", metavar="URL", help="A mirror of https://dl.k8s.io, which has the folder release; for --version."
+)
 @click.option("--channel", default="conda-forge", metavar="NAME|URL", help="The conda channel, or a mirror of it.")
 def command(version: str | None, mirror: str | None, channel: str) -> None:
     """Install a real control plane and kubectl into the cache, and print their directory.
@@ -19,7 +25,7 @@ def command(version: str | None, mirror: str | None, channel: str) -> None:
     Downloads etcd, kube-apiserver, kube-controller-manager and kubectl, unless they are already there. Without
     --version, they come from conda-forge (110 MB).
 
-    To test on another version, run: KUBEBUILDER_ASSETS="$(pysedna install-kube --version 1.37)" pytest
+    To test on another version, set KUBEBUILDER_ASSETS to that directory.
 
     To use the installed kubectl, run: export PATH="$(pysedna install-kube):$PATH"
     """
@@ -38,8 +44,10 @@ def command(version: str | None, mirror: str | None, channel: str) -> None:
         nonlocal bar
         if bar is None:
             steps = range(total) if total else itertools.count()
-            bar = stack.enter_context(click.progressbar(steps, label=label, file=sys.stderr, width=0))
-        bar.update(done - bar.pos)
+            bar = stack.enter_context(
+                click.progressbar(steps, label=label, file=sys.stderr, width=0, item_show_func=_megabytes)
+            )
+        bar.update(done - bar.pos, done)
 
     try:
         with contextlib.ExitStack() as stack:

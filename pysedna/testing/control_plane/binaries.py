@@ -61,7 +61,7 @@ def find_binaries(settings: Settings, programs: Sequence[str] = PROGRAMS) -> Map
     """Return the path of each program.
 
     :raises BinariesMissingError: a program is not found
-    :raises SettingError: Kubernetes does not allow the version of the controllers under that of the API server
+    :raises SettingError: the directory of the assets is missing, or the versions of the programs do not fit together
     :raises PermissionError: the cache belongs to another user
     """
     minor = minor_version(server) if (server := _given(API_SERVER, settings)) else 0
@@ -69,8 +69,10 @@ def find_binaries(settings: Settings, programs: Sequence[str] = PROGRAMS) -> Map
     cache = (installed(settings, version) if version else None) or cache_directory(settings)
     found = {name: path for name in programs if (path := _given(name, settings) or _cached(cache / name))}
     if missing := [name for name in programs if name not in found]:
-        where = f"{cache}" + (f" and {ASSETS}={settings.assets}" if settings.assets else "")
+        where = f"{settings.cache} and {ASSETS}={settings.assets}" if settings.assets else cache
         raise BinariesMissingError(f"{', '.join(missing)} not found in {where}: {_advice(version)}")
+    if settings.assets and not settings.assets.is_dir():  # the tests would silently run on another version
+        raise SettingError(f"{ASSETS}={settings.assets}: not a directory")
     if API_SERVER in found and CONTROLLER_MANAGER in found:
         _check_skew(found[API_SERVER], found[CONTROLLER_MANAGER])
     return found

@@ -27,7 +27,7 @@ from pysedna.testing.control_plane.binaries import (
     is_program,
     parse_version,
 )
-from pysedna.testing.control_plane.errors import InstallError
+from pysedna.testing.control_plane.errors import InstallError, SettingError
 from pysedna.testing.control_plane.settings import ASSETS, Settings
 
 if TYPE_CHECKING:
@@ -98,11 +98,11 @@ def install_binaries(
     :param settings: the location of the cache; by default it is read from the environment variables
     :param version: a version to download from Kubernetes' own site, such as "1.37.2". "1.37" means the newest installed
         release of 1.37, or else the newest published one. By default, a pinned version comes from `channel`
-    :param mirror: the URL of the site for `version`
+    :param mirror: the URL of the site for `version`, which has the folder ``release``
     :param channel: the name or URL of conda-forge or a mirror. etcd always comes from there
     :param progress: a function that is called with the number of bytes downloaded so far and the total number of bytes.
         With `version`, the total is unknown and given as 0
-    :raises SettingError: the version is invalid
+    :raises SettingError: the version or the mirror is invalid
     :raises InstallError: the extra ``kube`` is missing, a server is unreachable or lacks a program for this platform,
         or a checksum does not match
     :raises OSError: the cache cannot be written
@@ -111,6 +111,8 @@ def install_binaries(
     if version is None:
         return install_packages(PACKAGES, cache_directory(settings), channel=channel, progress=progress)
     version = parse_version(version)
+    if not mirror.startswith(("https://", "http://")):
+        raise SettingError(f"expected the URL of a mirror, such as {DOWNLOAD_SITE}")
     with _staging_directory(settings.cache) as staging:
         if (directory := installed(settings, version)) is None or not _is_complete(PACKAGES, directory):
             release = asyncio.run(_install_release(version, mirror, channel, staging, progress))
@@ -254,7 +256,7 @@ async def _download(url: str, file: Path, limit: int, report: Callable[[], None]
             raise InstallError(f"cannot download {file.name} (no data for {_STALL_SECONDS} s): {_CHECK_NETWORK}")
     if error := download.exception():
         reason = _reason(error)
-        advice = "check that this version exists for this platform" if "404" in reason else _CHECK_NETWORK
+        advice = "check that this version exists, and the address of a mirror" if "404" in reason else _CHECK_NETWORK
         raise InstallError(f"cannot download {file.name} ({reason}): {advice}") from None
 
 
@@ -262,7 +264,7 @@ def _verify(file: Path, sha256: str) -> None:
     with file.open("rb") as stream:
         actual = hashlib.file_digest(stream, "sha256").hexdigest()
     if actual != sha256:
-        raise InstallError(f"{file.name}: expected SHA-256 {sha256}, got {actual}")
+        raise InstallError(f"{file.name}: expected SHA-256 {sha256}, got {actual}: try again, or use another mirror")
 
 
 def _size(path: Path) -> int:
