@@ -9,7 +9,6 @@ from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.model.tracking import ChildId
 from pysedna.controller.children.rules.ending import Ending
 from pysedna.controller.context import ReconcileContext, Reconciling
-from pysedna.controller.errors import TemporaryError
 from pysedna.controller.loop.result import Result, ungrouped
 from pysedna.controller.reconciler.spec import Function
 from pysedna.controller.reconciler.status_session import StatusSession
@@ -45,8 +44,7 @@ def call_and_prune(
 
     If the function raises, we normally do not prune, because it may not have declared all its children yet. The
     exception is an error from writing a child: the desired children are known by then, so we prune. Pruning may even
-    fix that error, because an obsolete child may use a port or a quota that the new child needs. We also prune if the
-    function has called `Context.delete_children`, and then waits with a TemporaryError.
+    fix that error, because an obsolete child may use a port or a quota that the new child needs.
 
     :param find_ending: called again for pruning, because a user may ask to orphan the children while the function runs
     :return: the function's result, and the result of `ChildSet.prune`
@@ -54,7 +52,7 @@ def call_and_prune(
     try:
         result = call_function(function, children, session, find_ending())
     except Exception as error:
-        if children.has_failed_with(error) or (isinstance(error, TemporaryError) and children.after_function()):
+        if children.has_failed_with(error):
             children.prune(find_ending())
         raise
     children.after_function()

@@ -65,6 +65,7 @@ FOREGROUND_NOTE = (
     "; the object was deleted in the foreground (the default of Argo CD), which deletes the children first. If the "
     "cleanup needs a child, create that child again, and delete in the background in the future"
 )
+RAISED_NOTE = "; delete_children has no effect if finalize raises. To wait, return Result(requeue_after=5)"
 LEFT_OUT_NOTE = "; these children stay until finalize has finished, or calls delete_children: {}"
 
 
