@@ -1,6 +1,5 @@
 """`Ready` says why a workload stays unready, and what that costs."""
 
-import copy
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -241,17 +240,21 @@ def test_the_causes_are_found_on_a_real_control_plane(
     (pod,) = client.resource(POD).list(namespace=namespace)
     client.resource(POD).patch(pod.key, {"status": CRASHING}, subresource="status")
     eventually(lambda: has_message(f"0 of 1 replicas are available; cause: pod {pod.name}: {CRASH}"))
-    original, children[0] = children[0], copy.deepcopy(children[0])
-    children[0]["spec"]["template"]["spec"]["containers"][0]["image"] = "withdrawn"
-    app.edit(kind, {"spec": {"step": 1}})
-    (newer,) = eventually(
-        lambda: [each for each in client.resource(POD).list(namespace=namespace) if each.uid != pod.uid]
-    )
-    client.resource(POD).patch(newer.key, {"status": CRASHING}, subresource="status")
-    eventually(lambda: has_message(f"cause: pod {newer.name}: {CRASH}"))
-    children[0] = original  # the older pod now has the revision that is being rolled out
-    app.edit(kind, {"spec": {"step": 2}})
-    eventually(lambda: has_message(f"cause: pod {pod.name}: {CRASH}"))
+
+    def next_pod(*known: Object) -> Object:
+        pods, keys = client.resource(POD), {each.key for each in known}
+        return eventually(lambda: [each for each in pods.list(namespace=namespace) if each.key not in keys])[0]
+
+    children[:] = [workload(container={"image": "web:2"})]
+    app.edit(kind, {"spec": {"rolls": True}})
+    updated = next_pod(pod)
+    eventually(lambda: has_message(f"cause: pod {updated.name}"))
+    # The newest pod now has the old revision, but the cause still comes from the revision that is being rolled out.
+    eventually(lambda: rfc3339(time.time()) > str(updated.creation_timestamp))
+    client.resource(POD).delete(pod.key)
+    for each in (next_pod(pod, updated), updated):
+        client.resource(POD).patch(each.key, {"status": CRASHING}, subresource="status")
+    eventually(lambda: has_message(f"cause: pod {updated.name}: {CRASH}"))
     children[:] = [
         child(JOB, spec={"template": {"spec": pod_spec() | {"restartPolicy": "Never", "priorityClassName": "gone"}}})
     ]
