@@ -44,10 +44,10 @@ def test_a_child_goes_with_its_owner_although_the_owners_earlier_version_is_gone
     kind, client = new_kind(), control_plane.client
     control_plane.install_crds([with_beta(kind)])
     app = App(client, client.resource("v1", "Namespace").create({"metadata": {"generateName": "a"}}).name, beta(kind))
-    app.apply([child(MAP)])
+    app.apply([child(MAP)], update=False)
     control_plane.install_crds([definition(kind)])
     app.kind = kind
-    app.apply([child(MAP)])
+    app.apply([child(MAP)], update=False)
     control_plane.restart_controllers()
     client.resource(kind).delete(app.key)
     eventually(lambda: not app.get(MAP))
