@@ -1,10 +1,10 @@
-"""Starts the `pysedna` command, also for `python -m pysedna`."""
+"""The entry point of the `pysedna` command and of `python -m pysedna`."""
 
 from pysedna.sigterm import obey_sigterm
 
 
 def main() -> None:
-    """Run the command line. In a container, SIGTERM has to work during the imports too."""
+    """Run the command line. The handler for SIGTERM is installed first, because the imports take a while."""
     obey_sigterm()
 
     from pysedna import cli

@@ -1,8 +1,8 @@
 """The fields of a kubeconfig, and the rules of client-go's `clientcmd` for which fields may be combined.
 
-kubectl ignores fields that it does not know. We warn of them, and in a `user` we reject them, because a misspelling
-there changes who we are. Messages and reprs never show values, because a user may put a secret into any field by
-mistake.
+kubectl ignores fields that it does not know. We log a warning for such a field. Inside `user`, an unknown field is an
+error, because a misspelling there can change the client's identity. Messages and reprs never show values, because a
+user may put a secret into any field by mistake.
 """
 
 import logging
@@ -55,7 +55,7 @@ class Section(msgspec.Struct, rename="kebab"):
 
 @lru_cache(maxsize=1024)  # a kubeconfig is parsed again whenever its credentials expire
 def report_unknown(message: str, *, is_error: bool) -> None:
-    """Raise ConfigError for an unknown field, or warn of it once."""
+    """Report an unknown field: raise ConfigError if `is_error` is true, and otherwise log one warning."""
     if is_error:
         raise ConfigError(message)
     _log.warning("ignoring a part of the kubeconfig: %s", message)
@@ -67,7 +67,10 @@ def _schema_of(cls: type) -> msgspec.inspect.Type:
 
 
 def _known_fields(value: object, schema: msgspec.inspect.Type, unknown: list[str]) -> object:
-    """Return `value` without the fields that are null or that `schema` lacks. Describe the latter in `unknown`."""
+    """Return `value` without its null fields and its unknown fields.
+
+    :param unknown: gets a message for each mapping that has fields which `schema` does not define
+    """
     match schema, value:
         case msgspec.inspect.UnionType(types=[optional, _]), _:
             return _known_fields(value, optional, unknown)

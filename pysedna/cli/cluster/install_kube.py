@@ -15,9 +15,7 @@ def _megabytes(done: int | None) -> str:
 
 @click.command("install-kube", short_help="Download a real control plane and kubectl.")
 @click.option("--version", metavar="X.Y[.Z]", help="A version of Kubernetes to download from dl.k8s.io.")
-@click.option(
-    "--mirror", metavar="URL", help="A mirror of https://dl.k8s.io, which has the folder release; for --version."
-)
+@click.option("--mirror", metavar="URL", help="A mirror of https://dl.k8s.io, used with --version. Leave out /release.")
 @click.option("--channel", default="conda-forge", metavar="NAME|URL", help="The conda channel, or a mirror of it.")
 def command(version: str | None, mirror: str | None, channel: str) -> None:
     """Install a real control plane and kubectl into the cache, and print their directory.
@@ -25,7 +23,7 @@ def command(version: str | None, mirror: str | None, channel: str) -> None:
     Downloads etcd, kube-apiserver, kube-controller-manager and kubectl, unless they are already there. Without
     --version, they come from conda-forge (110 MB).
 
-    To test on another version, set KUBEBUILDER_ASSETS to that directory.
+    To test on another version, set KUBEBUILDER_ASSETS to the directory that this command prints.
 
     To use the installed kubectl, run: export PATH="$(pysedna install-kube):$PATH"
     """

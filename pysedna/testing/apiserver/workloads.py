@@ -311,7 +311,7 @@ def _scale_and_roll(obj: Json, pods: dict[int, Json], claims: dict[str, Json]) -
 
 
 def _roll(obj: Json, members: Sequence[Json | None]) -> Iterator[Move]:
-    """Delete the outdated pods that are not ready, and as many of the others as maxUnavailable allows."""
+    """Delete all outdated pods that are not ready, and as many ready outdated pods as maxUnavailable allows."""
     rolling = obj["spec"]["updateStrategy"].get("rollingUpdate", {})
     limit = rolling.get("maxUnavailable", 1)
     if isinstance(limit, str):
@@ -388,7 +388,7 @@ def _controller_uid(obj: Json) -> str | None:
 
 
 def _selected_by(owner: Json, pods: Sequence[Json]) -> list[Json]:
-    """Leave out the pods that a ReplicaSet would release because of their labels. It releases no terminating pod."""
+    """Return the pods that match the selector, and all terminating pods, which a ReplicaSet never releases."""
     selector = LabelSelector.from_dict(owner["spec"]["selector"])
     return [pod for pod in pods if _is_deleted(pod) or selector.matches(pod["metadata"].get("labels", {}))]
 

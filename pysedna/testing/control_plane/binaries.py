@@ -26,19 +26,19 @@ _VERSION = re.compile(r"v?(1\.([0-9]+)(\.[0-9]+(-(alpha|beta|rc)\.[0-9]+)?)?)")
 
 
 def parse_version(text: str) -> str:
-    """Return a version of Kubernetes, such as 1.37 or 1.37.2, without its "v". Raises SettingError if it is invalid."""
+    """Validate a Kubernetes version such as 1.37 or v1.37.2, and return it without the "v". Raises SettingError."""
     if (found := _VERSION.fullmatch(text)) is None or int(found[2]) < _OLDEST_MINOR:
         raise SettingError(f"expected a version of Kubernetes from 1.{_OLDEST_MINOR} on, such as 1.37.0, got {text!r}")
     return found[1]
 
 
 def cache_directory(settings: Settings, version: str = KUBERNETES_VERSION) -> Path:
-    """Return the directory in the cache for a release of Kubernetes, by default for the pinned one."""
+    """Return the cache directory of a Kubernetes release, such as 1.37.2."""
     return settings.cache / f"{version}-etcd-{ETCD_VERSION}"
 
 
 def installed(settings: Settings, version: str) -> Path | None:
-    """Return the directory of an installed version, or None. A version such as 1.37 matches its newest release."""
+    """Return the directory of an installed version, or None. 1.37 means the newest installed release of 1.37."""
     pattern = cache_directory(settings, f"{version}.*" if version.count(".") == 1 else version).name
     found = [each for each in settings.cache.glob(pattern) if all(is_program(each / name) for name in PROGRAMS)]
     return trusted_path(max(found, key=_release_order)) if found else None
@@ -71,7 +71,7 @@ def find_binaries(settings: Settings, programs: Sequence[str] = PROGRAMS) -> Map
     if missing := [name for name in programs if name not in found]:
         where = f"{settings.cache} and {ASSETS}={settings.assets}" if settings.assets else cache
         raise BinariesMissingError(f"{', '.join(missing)} not found in {where}: {_advice(version)}")
-    if settings.assets and not settings.assets.is_dir():  # the tests would silently run on another version
+    if settings.assets and not settings.assets.is_dir():  # do not silently use the cached version instead
         raise SettingError(f"{ASSETS}={settings.assets}: not a directory")
     if API_SERVER in found and CONTROLLER_MANAGER in found:
         _check_skew(found[API_SERVER], found[CONTROLLER_MANAGER])
@@ -80,11 +80,11 @@ def find_binaries(settings: Settings, programs: Sequence[str] = PROGRAMS) -> Map
 
 def _check_skew(server: Path, controllers: Path) -> None:
     """Enforce the skew policy of Kubernetes. Controllers that are too old drop new fields from the pods they create."""
-    new, old = minor_version(server), minor_version(controllers)
-    if new and old and old not in (new, new - 1):
+    server_minor, minor = minor_version(server), minor_version(controllers)
+    if server_minor and minor and minor not in (server_minor, server_minor - 1):
         raise SettingError(
-            f"Kubernetes does not allow the controllers of 1.{old} ({controllers}) under the API server of 1.{new} "
-            f"({server}): {_advice(f'1.{new}')}"
+            f"Kubernetes does not allow the controllers of 1.{minor} ({controllers}) with the API server of "
+            f"1.{server_minor} ({server}): {_advice(f'1.{server_minor}')}"
         )
 
 

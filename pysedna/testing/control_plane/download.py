@@ -1,4 +1,4 @@
-"""Installs the programs of the control plane, and kubectl, into the cache.
+"""Downloads etcd, kube-apiserver, kube-controller-manager and kubectl into the user's cache directory.
 
 etcd and the pinned version of Kubernetes come from conda-forge. These programs need no other packages, so no conda
 environment is created: each package is downloaded, verified and unpacked, and only its programs are kept. Any other
@@ -166,7 +166,10 @@ def _staging_directory(cache: Path) -> Iterator[Path]:
 
 
 async def _install_release(version: str, mirror: str, channel: str, staging: Path, progress: Progress) -> str:
-    """Install our etcd, and the other programs from the download site. Return the full version, such as 1.37.2."""
+    """Download a Kubernetes release from `mirror`, and the pinned etcd from `channel`.
+
+    :return: the full version of the release, such as 1.37.2 if `version` is 1.37
+    """
     etcd, *others = PACKAGES
     site, paths = f"{mirror.rstrip('/')}/release", [staging / "bin" / name for each in others for name in each.programs]
     if version.count(".") == 1:
@@ -238,7 +241,10 @@ def _select_build(package: Package, records: list[RepoDataRecord], subdir: str) 
 
 
 async def _download(url: str, file: Path, limit: int, report: Callable[[], None]) -> None:
-    """Download a file. There is no overall time limit: this fails if data stops arriving, or exceeds `limit` bytes."""
+    """Download `url` to `file`.
+
+    The download may take any time. It fails if data stops arriving, or if the file grows beyond `limit` bytes.
+    """
     with needs_extra("kube", "installing the control plane"):
         from rattler import Client
         from rattler.package_streaming import download_to_path
@@ -256,7 +262,9 @@ async def _download(url: str, file: Path, limit: int, report: Callable[[], None]
             raise InstallError(f"cannot download {file.name} (no data for {_STALL_SECONDS} s): {_CHECK_NETWORK}")
     if error := download.exception():
         reason = _reason(error)
-        advice = "check that this version exists, and the address of a mirror" if "404" in reason else _CHECK_NETWORK
+        advice = (
+            "check that this version exists, and that the mirror's URL is right" if "404" in reason else _CHECK_NETWORK
+        )
         raise InstallError(f"cannot download {file.name} ({reason}): {advice}") from None
 
 

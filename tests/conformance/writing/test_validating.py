@@ -184,10 +184,11 @@ def test_the_image_tolerations_and_scheduling_gates_of_a_pod_can_be_changed(
         ({"rollingUpdate": {"maxUnavailable": "half"}}, "spec.updateStrategy.rollingUpdate.maxUnavailable"),
     ],
 )
-def test_an_invalid_strategy_of_a_stateful_set_is_refused(
+def test_an_invalid_strategy_of_a_stateful_set_is_rejected(
     create: Callable[..., Object], strategy: Json, message: str, server_version: tuple[int, int]
 ) -> None:
-    if server_version > (1, 37) if "type" in strategy else server_version < (1, 37):
+    has_other_gate = server_version > (1, 37) if "type" in strategy else server_version < (1, 37)
+    if has_other_gate:
         pytest.skip("the embedded cluster has the feature gates of Kubernetes 1.37")
     with pytest.raises(ApiError, match=message):
         create(

@@ -163,7 +163,7 @@ def edit_edge_worker(fleet: Fleet, **pod_spec: Any) -> None:
 
     def has_arrived() -> bool:
         for name, pod in fleet.pods(DOWNLOAD).items():
-            if pod["spec"]["nodeName"] == "edge-0":  # this node stops no pod, because the test plays its kubelet
+            if pod["spec"]["nodeName"] == "edge-0":  # the node is offline, so the test finishes its downloads
                 with suppress(NotFoundError):
                     fleet.report(name, {"phase": "Succeeded"})
         deployment = deployments.get(key)

@@ -162,7 +162,8 @@ def _stateful_set(obj: Json, old: Json | None) -> Iterator[FieldError]:
     if strategy.get("type") not in ("RollingUpdate", "OnDelete"):  # Recreate is behind a feature gate
         yield FieldError.invalid("spec.updateStrategy", strategy, "must be 'RollingUpdate' or 'OnDelete'")
     limit = (strategy.get("rollingUpdate") or {}).get("maxUnavailable", 1)
-    if not re.fullmatch("[1-9][0-9]?%|100%", limit) if isinstance(limit, str) else limit < 1:
+    is_valid = re.fullmatch("[1-9][0-9]?%|100%", limit) if isinstance(limit, str) else limit >= 1
+    if not is_valid:
         text = "must be a positive number, or a percentage from 1% to 100%"
         yield FieldError.invalid("spec.updateStrategy.rollingUpdate.maxUnavailable", limit, text)
     if strategy.get("type") == "OnDelete" and (rolling := strategy.get("rollingUpdate")):
