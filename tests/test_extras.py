@@ -27,7 +27,7 @@ for package in sys.argv[1:]:
         print(package)
 """
 WITH_TESTING = """
-for package in "hypothesis jsonpatch jsonschema pytest re2 time_machine".split():
+for package in "hypothesis jsonpatch pytest re2 time_machine".split():
     del sys.modules[package]
 
 from typing import Annotated

@@ -24,7 +24,7 @@ from pysedna.sedna.jobs.children.size import check_size
 from pysedna.sedna.jobs.children.storage import StorageLocation, storage
 from pysedna.sedna.jobs.children.workload import check, workloads_of
 from pysedna.testing import FakeClient
-from pysedna.testing.apiserver.registry.rules import UNCHECKED
+from pysedna.testing.apiserver.registry.schema.rules import UNCHECKED
 from pysedna.testing.apiserver.store.naming import subdomain_problem
 from pysedna.testing.fake.client import backend_of
 

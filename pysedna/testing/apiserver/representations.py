@@ -91,11 +91,10 @@ class View:
         version = self.kind.api_version
         if stored.object["apiVersion"] == version:
             return stored.raw
-        return stored.rendered(version, lambda item: msgspec.json.encode({**item.object, "apiVersion": version}))
+        return stored.rendered(version, lambda item: msgspec.json.encode(self.kind.serve(item.object)))
 
     def _table(self, items: list[Stored], metadata: Json, *, with_headings: bool = True) -> bytes:
-        version = self.kind.api_version
-        objects = [{**stored.object, "apiVersion": version} for stored in items]
+        objects = [self.kind.serve(stored.object) for stored in items]
         table = tables.table(self.kind, objects, metadata, rows_hold=self.rows_hold, with_headings=with_headings)
         return msgspec.json.encode(table)
 

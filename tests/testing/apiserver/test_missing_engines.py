@@ -36,7 +36,7 @@ def test_each_unchecked_rule_and_pattern_is_named_once_and_the_other_checks_stay
             notes.create({"metadata": {"namespace": "default", "name": name}, "spec": {"text": "X"}})
         with pytest.raises(InvalidError, match=r"spec\.text"):
             notes.create({"metadata": {"namespace": "default", "name": "c"}, "spec": {"text": "long"}})
-    of_rule, of_pattern = caplog.messages
+    of_pattern, of_rule = caplog.messages
     assert of_rule.startswith("""Note: only a real API server checks the rule "self.text != 'X'": cel-expr-python is""")
     assert of_pattern == "Note: only a real API server checks the rule '^[a-z]+$': google-re2 is not installed"
 

@@ -91,6 +91,11 @@ def difference(fields: Fields, others: Fields) -> Fields:
     return result
 
 
+def intersection(fields: Fields, others: Fields) -> Fields:
+    """Return the fields that are in both sets."""
+    return difference(fields, difference(fields, others))
+
+
 def format_path(path: Path) -> str:
     """Format a path for messages: `.spec.containers[name="a"].image`."""
     return "".join(map(_element_text, path))
@@ -108,14 +113,14 @@ def _element_text(element: str) -> str:
 # Items of lists
 
 
-def _by_element(schema: Schema, items: Iterable[Any], path: Path = ()) -> dict[str, list[Any]]:
+def _by_element(schema: Schema, items: Iterable[Any]) -> dict[str, list[Any]]:
     """Group the items of a set or a keyed list by their path element, such as `k:{"name":"x"}`.
 
     Duplicate items end up in the same group.
     """
     found: dict[str, list[Any]] = {}
     for item in items:
-        element = element_of(schema, item, path)
+        element = element_of(schema, item)
         if element in found:
             found[element].append(item)
         else:
@@ -135,11 +140,7 @@ def element_of(schema: Schema, item: Any, path: Path = ()) -> str:
     if not isinstance(item, dict):
         raise SchemaError(path, "associative list with keys may not have non-map elements")
     defaults = schema.items.defaults if schema.items is not None else {}
-    keys = {}
-    for name in schema.keys:
-        value = item.get(name, defaults.get(name))
-        if value is not None:
-            keys[name] = value
+    keys = {name: item.get(name, defaults.get(name)) for name in schema.keys if name in item or name in defaults}
     if not keys:
         names = " ".join(f'"{name}"' for name in schema.keys)
         problem = f"associative list with keys has an element that omits all key fields [{names}]"
@@ -160,18 +161,42 @@ def _go_json(value: Any) -> str:
 
 def applied_fields(schema: Schema, config: Json) -> Fields:
     """Return the fields that an applied configuration sets. Raises `SchemaError` if it violates the schema."""
-    return _collect_applied(schema, config, (), itself=False) or {}
+    _check(schema, config, ())
+    return fields_of(schema, config)
 
 
-def _collect_applied(schema: Schema, value: Any, path: Path, *, itself: bool) -> Fields | None:
+def fields_of(schema: Schema, obj: Json) -> Fields:
+    """Return the fields that a field manager would own after it has applied `obj`. An empty list is not among them."""
+    return _collect_applied(schema, obj, itself=False) or {}
+
+
+def _check(schema: Schema, value: Any, path: Path) -> None:
+    """Raise `SchemaError` for a wrong type, an undeclared field or a duplicate item, also within atomic values."""
+    if not schema.allows(value):
+        expected = schema.scalar if schema.form(None) == "scalar" else schema.form(None)
+        raise SchemaError(path, f"expected {expected}, got {msgspec.json.encode(value).decode()}")
+    if isinstance(value, dict):
+        for name, child in value.items():
+            if (child_schema := schema.child(name)) is None:
+                raise SchemaError((*path, f"f:{name}"), "field not declared in schema")
+            _check(child_schema, child, (*path, f"f:{name}"))
+    elif isinstance(value, list) and schema.items is not None:
+        seen = set()
+        for index, item in enumerate(value):
+            element = f"i:{index}" if schema.keys is None else element_of(schema, item, path)
+            if element in seen:
+                raise SchemaError(path, f"duplicate entries for key {_element_text(element)}")
+            seen.add(element)
+            _check(schema.items, item, (*path, element))
+
+
+def _collect_applied(schema: Schema, value: Any, *, itself: bool) -> Fields | None:
     """Return the tree of the fields in `value`, a part of an applied configuration, or None if it sets no fields.
 
     :param itself: whether a non-empty map or list counts as a field of its own (the key "."), in addition to its
         children. This is true for values that the parent's schema does not declare by name, such as list items.
     """
     form = schema.form(value)
-    if not schema.allows(form):
-        raise SchemaError(path, f"expected {schema.form(None)}, got {msgspec.json.encode(value).decode()}")
     if schema.is_whole(form):
         return FIELD
     if not value:
@@ -179,19 +204,13 @@ def _collect_applied(schema: Schema, value: Any, path: Path, *, itself: bool) ->
     tree = {".": FIELD} if itself else {}
     if form == "map":
         for name, child in value.items():
-            element, child_schema = f"f:{name}", schema.child(name)
-            if child_schema is None:
-                raise SchemaError((*path, element), "field not declared in schema")
-            below = _collect_applied(child_schema, child, (*path, element), itself=name not in schema.fields)
+            below = _collect_applied(schema.child(name) or FREE, child, itself=name not in schema.fields)
             if below is not None:
-                tree[element] = below
+                tree[f"f:{name}"] = below
     else:
         assert schema.items is not None
-        for element, items in _by_element(schema, value, path).items():
-            below = (
-                _collect_applied(schema.items, items[0], (*path, element), itself=True) if len(items) == 1 else FIELD
-            )
-            tree[element] = below or FIELD
+        for item in value:
+            tree[element_of(schema, item)] = _collect_applied(schema.items, item, itself=True) or FIELD
     return tree or None
 
 

@@ -3,12 +3,12 @@
 from typing import Any
 
 from informers import Json
-from pysedna.testing.apiserver.apply.fields import ABSENT, SchemaError, element_of
+from pysedna.testing.apiserver.apply.fields import ABSENT, element_of
 from pysedna.testing.apiserver.apply.schema import FREE, Schema
 
 
 def merge(schema: Schema, live: Any, config: Any) -> Any:
-    """Return `live` with `config` merged into it. Raises `SchemaError` if a list has two items with the same key."""
+    """Return `live` with `config` merged into it."""
     if config is ABSENT:
         return live
     live = None if live is ABSENT else live
@@ -36,12 +36,7 @@ def _merge_list(schema: Schema, live: list[Any], config: list[Any]) -> list[Any]
     both lists contain. For example, merging `live` [a, x, b] with `config` [a, b, c] gives [a, x, b, c].
     """
     assert schema.items is not None
-    applied: Json = {}
-    for item in config:
-        element = element_of(schema, item)
-        if element in applied:
-            raise SchemaError((), f"duplicate entries for key {element}")
-        applied[element] = item
+    applied = {element_of(schema, item): item for item in config}
     rest = [(element_of(schema, item), item) for item in reversed(live)]
     present: Json = {}
     for element, item in rest:

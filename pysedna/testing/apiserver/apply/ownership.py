@@ -5,7 +5,7 @@ workload to its current size does not take `replicas` away from the manager that
 """
 
 from collections.abc import Iterable
-from functools import reduce
+from functools import partial, reduce
 from typing import NamedTuple
 
 import msgspec
@@ -19,7 +19,9 @@ from pysedna.testing.apiserver.apply.fields import (
     applied_fields,
     compare,
     difference,
+    fields_of,
     format_path,
+    intersection,
     paths,
     union,
     with_declared_parents,
@@ -157,18 +159,21 @@ def _prune(schema: Schema, new: Json, before: Fields, owned: Fields) -> Json:
     :param before: the fields of that field manager's previous apply
     :param owned: the fields of its current apply, together with the fields of all other field managers
     """
-    if not difference(before, owned):
-        return new
-    gone = difference(with_declared_parents(schema, before), with_declared_parents(schema, owned))
-    result: Json = remove_fields(schema, new, gone)
+    named = partial(with_declared_parents, schema)
+    present, before = named(fields_of(schema, new)), named(before)
+
+    def left_without(fields: Fields) -> Fields:
+        return named(fields_of(schema, remove_fields(schema, new, fields) or {}))
+
+    # Kubernetes removes the earlier fields, puts back what has an owner, and then what it should not have removed.
+    left = left_without(difference(present, union(left_without(before), named(owned))))
+    result: Json = remove_fields(schema, new, intersection(difference(present, left), before))
     return result
 
 
 def _check_conflicts(schema: Schema, live: Json | None, others: Managers, changed: Fields, writer: Writer) -> None:
     conflicts = [
-        Conflict(other, path)
-        for other, entry in others.items()
-        for path in paths(difference(entry.fields, difference(entry.fields, changed)))
+        Conflict(other, path) for other, entry in others.items() for path in paths(intersection(entry.fields, changed))
     ]
     if conflicts and live is not None and writer.manager == client_side.KUBECTL:
         migrated = set(paths(client_side.unchanged_fields(schema, live)))

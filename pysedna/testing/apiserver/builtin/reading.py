@@ -45,7 +45,7 @@ list, to which the decoder appends the path of each unknown field that it drops.
 """
 
 
-class _Unreadable(Exception):
+class _Unreadable(ValueError):
     """A value cannot be decoded. The message has the same wording as in Go's decoder."""
 
 
@@ -71,6 +71,16 @@ def read(resource: ResourceType, obj: Json, old: Json | None = None) -> tuple[Js
         text = f'{resource.kind} in version "{resource.version}" cannot be handled as a {resource.kind}: {error}'
         raise BadRequestError(text) from None
     return result, sorted(dropped)
+
+
+def read_metadata(metadata: Any, path: str) -> tuple[Json, list[str]]:
+    """Return the metadata of an embedded resource as the API server decodes it, and the paths of the dropped fields.
+
+    Raises ValueError if a value cannot be decoded.
+    """
+    dropped: list[str] = []
+    result = _reader(_METADATA)({} if metadata is None else metadata, (dropped, path, _METADATA))
+    return {name: value for name, value in result.items() if value is not None}, dropped
 
 
 @cache

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from functools import cache
 
 from informers import Json
-from pysedna.testing.apiserver.apply.schema import ANY, FREE, SCALAR, Schema, custom_schema
+from pysedna.testing.apiserver.apply.schema import ANY, BOOLEAN, FREE, NUMERIC, SCALAR, STRING, Schema, custom_schema
 from pysedna.testing.apiserver.builtin.reading import empty
 from pysedna.testing.apiserver.builtin.types import FieldType, fields, is_atomic, type_of
 from pysedna.testing.apiserver.store.types import ResourceType
@@ -16,6 +16,14 @@ _ANYTHING = {"meta.v1.FieldsV1": ANY, "runtime.RawExtension": ANY} | {
     for name in ("JSON", "JSONSchemaPropsOrArray", "JSONSchemaPropsOrBool", "JSONSchemaPropsOrStringArray")
 }
 """The schemas of the Go types that hold arbitrary JSON. Any other Go type that has no fields is treated as a scalar."""
+_SCALARS = {
+    "bool": BOOLEAN,
+    "float64": NUMERIC,
+    "int32": NUMERIC,
+    "int64": NUMERIC,
+    "string": STRING,
+    "[]uint8": STRING,
+}
 _KEY_DEFAULTS = {"string": "", "int32": 0, "int64": 0, "bool": False}
 """The value to assume, by Go type, if a list item omits a required field that is part of the item's key."""
 
@@ -97,4 +105,4 @@ def _of_type(type: str, known: dict[str, Schema]) -> Schema:
         return Schema(is_map=True, rest=_of_type(type.removeprefix(_MAP), known))
     if type.startswith(_LIST) and type != "[]uint8":
         return Schema(items=_of_type(type.removeprefix(_LIST), known))
-    return _ANYTHING.get(type, SCALAR)
+    return _ANYTHING.get(type) or _SCALARS.get(type, SCALAR)

@@ -3,11 +3,10 @@
 A registry is not thread-safe. To read objects, use `Registry.store` directly. To write them, use the class `Writes`.
 """
 
-import logging
 import secrets
 import time
 import uuid
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import NoReturn, Protocol
@@ -19,15 +18,15 @@ from pysedna.testing.apiserver.builtin.reading import read
 from pysedna.testing.apiserver.builtin.rules import hooks
 from pysedna.testing.apiserver.registry import crd
 from pysedna.testing.apiserver.registry.admission import configurations
+from pysedna.testing.apiserver.registry.custom_objects import CustomObjects
 from pysedna.testing.apiserver.registry.kinds import SERVED, Kind, Kinds, built_in
 from pysedna.testing.apiserver.registry.managed_fields import Writer, server_side_apply, update_managed_fields
-from pysedna.testing.apiserver.store import Event, FieldError, Hooks, Store, Stored, invalid
+from pysedna.testing.apiserver.store import Event, FieldError, Hooks, Store, invalid
 from pysedna.testing.apiserver.store.failures import UNSUPPORTED, unknown_fields
-from pysedna.testing.apiserver.store.naming import metadata_problems
 
 SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
-_log = logging.getLogger(__name__)
 _NAMESPACES = ("default", "kube-node-lease", "kube-public", "kube-system")
+_NO_METADATA = {"metadata": None}
 _JOB_FIELDS = ("backoffLimitPerIndex", "manualSelector", "maxFailedIndexes", "podFailurePolicy", "successPolicy")
 
 
@@ -116,15 +115,6 @@ class Registry:
             if self.store.find(self._namespaces.resource, ObjectKey("", name)) is None:
                 self.store.create(self._namespaces.resource, {"metadata": {"name": name}})
 
-    def as_served(self, kind: Kind, stored: Stored) -> Json:
-        """Return the object in the API version of `kind`.
-
-        Only `apiVersion` is changed, because the versions of a custom resource are not converted in any other way.
-        """
-        if stored.object["apiVersion"] == kind.api_version:
-            return stored.object
-        return {**stored.object, "apiVersion": kind.api_version}
-
     # Decoding and checking request bodies
 
     def decode(self, kind: Kind, old: Json | None, body: Json, subresource: str | None, options: WriteOptions) -> Json:
@@ -203,10 +193,12 @@ class Registry:
         resource = replace(kind.resource, version=kind.version)
         with decoding(kind.resource.kind):
             obj = server_side_apply(resource, old, config, self._writer(subresource, options), force=options.force)
-        problems = kind.custom.schema.null_problems(obj) if kind.custom is not None else []
-        if problems:
-            raise invalid(kind.resource.group, kind.resource.kind, obj["metadata"].get("name", ""), problems)
-        return self.decode(kind, old, obj, subresource, options)
+        if kind.custom is None:
+            return self.decode(kind, old, obj, subresource, options)
+        # As in Kubernetes, an applied custom object is pruned only when it is stored. So validation sees its nulls, and
+        # a field that is pruned raises the generation at each apply. An apply that changes nothing adds no defaults.
+        obj = read(kind.resource, obj)[0]
+        return obj if old is not None and old | _NO_METADATA == obj | _NO_METADATA else kind.custom.schema.default(obj)
 
     def _writer(self, subresource: str | None, options: WriteOptions) -> Writer:
         return Writer(options.manager, subresource or "", rfc3339(self.now()))
@@ -223,31 +215,8 @@ class Registry:
             if subresource is None:
                 with decoding(kind.resource.kind):
                     obj = crd.prepare(obj, old, now=rfc3339(self.now()))
-                    # Build the kinds and compile their schemas now, to reject a definition that could not be served.
-                    for served in crd.kinds(obj):
-                        assert served.custom is not None
-                        served.custom.schema.problems({})
+                    crd.kinds(obj)  # to reject a definition that could not be served
             return obj
-
-        return Hooks(prepare)
-
-    def _custom_hooks(self, kinds: list[Kind]) -> Hooks:
-        by_version = {kind.api_version: kind for kind in kinds}
-        storage = kinds[0].resource
-
-        def prepare(obj: Json, old: Json | None, subresource: str | None) -> Json:
-            kind = by_version.get(obj["apiVersion"]) or kinds[0]
-            assert kind.custom is not None
-            obj = kind.custom.schema.default(obj)
-            problems = list(metadata_problems(storage, obj["metadata"]))
-            problems += kind.custom.schema.problems(obj, old)
-            for rule, why in kind.custom.schema.skipped_rules.items():
-                if (storage.kind, rule) not in self.unchecked_rules:
-                    self.unchecked_rules.add((storage.kind, rule))
-                    _log.warning("%s: only a real API server checks the rule %r: %s", storage.kind, rule, why)
-            if problems:
-                raise invalid(storage.group, storage.kind, obj["metadata"]["name"], problems)
-            return {**obj, "apiVersion": storage.api_version}
 
         return Hooks(prepare)
 
@@ -277,8 +246,9 @@ class Registry:
             self.kinds.add(kind)
         if served:
             resource = served[0].resource
-            self.store.register(resource, self._custom_hooks(served))
-            self.store.restore(resource, _reread(served, [stored.object for stored in self.store.list(resource).items]))
+            self.store.register(resource, CustomObjects(definition, served, self.unchecked_rules).hooks)
+            # The stored objects are pruned and defaulted by the new schema.
+            self.store.restore(resource, [stored.object for stored in self.store.list(resource).items])
 
     def _withdraw(self, definition: Json) -> None:
         served = self.kinds.named(definition["metadata"]["name"])
@@ -317,15 +287,7 @@ class Registry:
             served = self.kinds.named(resource)
             if not served:
                 state.reject(f"contains {resource}, but not their CustomResourceDefinition")
-            self.store.restore(served[0].resource, _reread(served, objects))
-
-
-def _reread(served: list[Kind], objects: Iterable[Json]) -> Iterator[Json]:
-    """Yield stored custom objects, pruned and defaulted according to the current schema of their version."""
-    schemas = {kind.api_version: kind.custom.schema for kind in served if kind.custom is not None}
-    for obj in objects:
-        schema = schemas.get(obj["apiVersion"])
-        yield schema.default(schema.prune(obj)[0]) if schema is not None else obj
+            self.store.restore(served[0].resource, objects)
 
 
 @contextmanager

@@ -12,10 +12,11 @@ from informers import Json
 from pysedna.crds.patterns import syntax_error
 from pysedna.testing.apiserver.builtin.schemas import lazy_schema
 from pysedna.testing.apiserver.registry.jsonpath import JSONPath
-from pysedna.testing.apiserver.registry.keyed_lists import LIST_TYPE, MAP_KEYS
 from pysedna.testing.apiserver.registry.kinds import SERVED, Column, CustomVersion, Kind, Scale
-from pysedna.testing.apiserver.registry.rules import definition_problems
-from pysedna.testing.apiserver.registry.schema import INT_OR_STRING, JUNCTORS, PRESERVE, StructuralSchema
+from pysedna.testing.apiserver.registry.schema import StructuralSchema
+from pysedna.testing.apiserver.registry.schema.rules import definition_problems
+from pysedna.testing.apiserver.registry.schema.validation import JUNCTORS
+from pysedna.testing.apiserver.registry.schema.values import INT_OR_STRING, LIST_TYPE, MAP_KEYS, PRESERVE
 from pysedna.testing.apiserver.store import FieldError, ResourceType, invalid
 from pysedna.testing.apiserver.store.failures import UNSUPPORTED
 

@@ -43,6 +43,12 @@ class Kind:
         group = self.resource.group
         return f"{group}/{self.version}" if group else self.version
 
+    def serve(self, stored: Json) -> Json:
+        """Return a stored object in this version. It only loses the fields that this version lacks."""
+        if self.custom is None or stored["apiVersion"] == self.api_version:
+            return stored
+        return self.custom.schema.prune(stored)[0] | {"apiVersion": self.api_version}
+
     @property
     def verbs(self) -> list[str]:
         if self.review:

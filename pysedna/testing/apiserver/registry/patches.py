@@ -26,8 +26,8 @@ _MAX_COPIED = 3 << 20
 
 Without a limit, a few dozen copy operations could exhaust any amount of memory.
 """
-_MAY_DIFFER_IN_YAML = re.compile(rb"[\x7f-\xff]|\\u[dD]")
-"""Matches the characters and escapes that a YAML parser may read differently than a JSON parser.
+_MAY_DIFFER_IN_YAML = re.compile(rb"[\x7f-\xff]|\\u[dD]|\.0+[],}\s]")
+"""Matches the characters, escapes and numbers (1.0) that a YAML parser may read differently than a JSON parser.
 
 Kubernetes parses the body of an apply request as YAML. If this pattern does not match a JSON body, both parsers give
 the same result, and the faster JSON parser is used.
@@ -109,7 +109,12 @@ def json_patch(patch: Any, target: Json) -> Json:
 
 
 def merge_patch(target: Any, patch: Any) -> Any:
-    """Apply a JSON merge patch (RFC 7386). The result may share parts with `target`."""
+    """Apply a JSON merge patch (RFC 7386). The result may share parts with `target`.
+
+    Unlike the RFC, and like Kubernetes, this also removes the null fields of objects within a new list.
+    """
+    if isinstance(patch, list) and not isinstance(target, dict):
+        return [merge_patch(None, item) for item in patch]
     if not isinstance(patch, dict):
         return patch
     result = dict(target) if isinstance(target, dict) else {}

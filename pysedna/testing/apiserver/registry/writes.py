@@ -60,7 +60,7 @@ class Writes:
             obj["metadata"].setdefault("namespace", namespace)
         obj = await self._mutate(review, kind, obj, None)
         draft = self._store.create(kind.resource, obj, namespace=namespace, dry_run=True)
-        await review.validate(self._registry.as_served(kind, draft), None)
+        await review.validate(kind.serve(draft.object), None)
         if options.dry_run:
             return draft
         if kind.resource.namespaced:  # the namespace may have been deleted while the webhooks were being called
@@ -131,7 +131,7 @@ class Writes:
         for _ in range(_ATTEMPTS):
             current = self._store.get(kind.resource, key)
             if review is not None:
-                await review.validate_deletion(self._registry.as_served(kind, current))
+                await review.validate_deletion(kind.serve(current.object))
             if self._store.find(kind.resource, key) is current:
                 deleted = self._store.delete(kind.resource, key, deletion, dry_run=options.dry_run)
                 self._registry.settle()
@@ -179,7 +179,7 @@ class Writes:
         review = self._review("UPDATE", kind, key, subresource, options)
 
         def view(stored: Stored) -> Json:
-            return scale.from_object(kind, stored.object) if scaled else self._registry.as_served(kind, stored)
+            return scale.from_object(kind, stored.object) if scaled else kind.serve(stored.object)
 
         for _ in range(_ATTEMPTS):
             current = self._store.get(kind.resource, key)
@@ -192,7 +192,7 @@ class Writes:
             if scaled:
                 with decoding("Scale"):
                     new = scale.set_replicas(kind, current.object, new)
-                new = self._decode(kind, self._registry.as_served(kind, current), new, subresource, options)
+                new = self._decode(kind, kind.serve(current.object), new, subresource, options)
             store = partial(self._store.update, kind.resource, key, new, subresource=None if scaled else subresource)
             if review is not None:
                 await review.validate(view(store(dry_run=True)), old)

@@ -92,7 +92,7 @@ def with_generation(resource: ResourceType, old: Json, new: Json) -> Json:
     if not resource.generation:
         return new
     ignored = dict.fromkeys({"apiVersion", "metadata"} | ({"status"} & resource.subresources))
-    moved = {**old, **ignored} != {**new, **ignored}
+    moved = not same({**old, **ignored}, {**new, **ignored})
     if field := resource.generation_metadata:
         moved = moved or old["metadata"].get(field) != new["metadata"].get(field)
     generation = (old["metadata"].get("generation") or 0) + moved

@@ -44,6 +44,23 @@ def metadata_problems(resource: ResourceType, metadata: Json) -> Iterator[FieldE
     prefix = metadata.get("generateName")
     if prefix and resource.group not in _PATH_GROUPS and not _SUBDOMAIN.fullmatch(f"{prefix}a"):
         yield FieldError.invalid("metadata.generateName", prefix, _BAD_SUBDOMAIN)
+    yield from _common_problems(metadata)
+    for index, finalizer in enumerate(metadata.get("finalizers") or []):
+        if "/" not in finalizer and "." not in finalizer and finalizer not in _STANDARD_FINALIZERS:
+            text = "name is neither a standard finalizer name nor is it fully qualified"
+            yield FieldError.invalid(f"metadata.finalizers[{index}]", finalizer, text)
+
+
+def embedded_metadata_problems(metadata: Json) -> Iterator[FieldError]:
+    """Yield the problems with the metadata of a resource that a custom object embeds. It needs no name."""
+    if problem := _path_segment_problem(name := metadata.get("name", "")):
+        yield FieldError.invalid("metadata.name", name, problem)
+    if (namespace := metadata.get("namespace")) and not LABEL.fullmatch(namespace):
+        yield FieldError.invalid("metadata.namespace", namespace, BAD_LABEL)
+    yield from _common_problems(metadata)
+
+
+def _common_problems(metadata: Json) -> Iterator[FieldError]:
     yield from label_problems(metadata.get("labels"), "metadata.labels")
     yield from annotation_problems(metadata.get("annotations") or {})
     owners = metadata.get("ownerReferences") or []
@@ -54,10 +71,6 @@ def metadata_problems(resource: ResourceType, metadata: Json) -> Iterator[FieldE
     if len(owners) > 1 and sum(bool(owner.get("controller")) for owner in owners) > 1:
         text = "Only one reference can have Controller set to true"
         yield FieldError("metadata.ownerReferences", f"Invalid value: {text}")
-    for index, finalizer in enumerate(metadata.get("finalizers") or []):
-        if "/" not in finalizer and "." not in finalizer and finalizer not in _STANDARD_FINALIZERS:
-            text = "name is neither a standard finalizer name nor is it fully qualified"
-            yield FieldError.invalid(f"metadata.finalizers[{index}]", finalizer, text)
 
 
 def _name_problem(resource: ResourceType, name: str) -> str | None:
@@ -66,8 +79,7 @@ def _name_problem(resource: ResourceType, name: str) -> str | None:
     Most resources require a DNS subdomain. Some require a DNS label, and some accept any valid URL path segment.
     """
     if resource.group in _PATH_GROUPS or resource.qualified == "ipaddresses.networking.k8s.io":
-        bad = next((part for part in "/%" if part in name), None)
-        return f"may not be '{name}'" if name in (".", "..") else bad and f"may not contain '{bad}'"
+        return _path_segment_problem(name)
     if resource.qualified not in _LABEL_NAMES:
         return subdomain_problem(name)
     if "." in name:
@@ -75,6 +87,11 @@ def _name_problem(resource: ResourceType, name: str) -> str | None:
     if not LABEL.fullmatch(name):
         return BAD_LABEL
     return "must be no more than 63 characters" if len(name) > 63 else None
+
+
+def _path_segment_problem(name: str) -> str | None:
+    bad = next((part for part in "/%" if part in name), None)
+    return f"may not be '{name}'" if name in (".", "..") else bad and f"may not contain '{bad}'"
 
 
 def subdomain_problem(name: str) -> str | None:

@@ -73,13 +73,13 @@ class Store:
     def restore(self, resource: ResourceType, objects: Iterable[Json]) -> None:
         """Add objects that an earlier store has saved. They keep their resource versions, and cause no events.
 
-        The hooks of the resource are not called.
+        The objects are not validated.
         """
         table = self._table(resource)
         for obj in objects:
             meta = obj["metadata"]
             key = resource.key(meta.get("namespace", ""), meta["name"])
-            table.put(Stored(key, obj, int(meta["resourceVersion"])))
+            table.put(Stored(key, table.hooks.to_stored(obj), int(meta["resourceVersion"])))
 
     def count(self, resource: ResourceType) -> int:
         return len(self._table(resource).objects)
@@ -198,7 +198,7 @@ class Store:
         else:
             raise failures.already_exists(resource, name)
         new = metadata.set_identity(draft, name=name, uid=self._new_uid(), now=self._now())
-        new = _prepare(table, new, None, None)
+        new = table.hooks.to_stored(_prepare(table, new, None, None))
         # Report a name conflict only after validation, because a real API server validates before it writes to etcd.
         if taken is not None:
             raise failures.already_exists(resource, name, deleting="deletionTimestamp" in taken.object["metadata"])
@@ -233,10 +233,12 @@ class Store:
         """
         table = self._table(resource)
         old = self.get(resource, key)
-        new = metadata.for_update(resource, key, old, obj, subresource)
-        new = _prepare(table, new, old.object, subresource)
+        before = table.hooks.to_served(old.object, obj.get("apiVersion", resource.api_version))
+        new = metadata.for_update(resource, key, Stored(key, before, old.version), obj, subresource)
+        new = _prepare(table, new, before, subresource)
         if subresource is None:
-            new = metadata.with_generation(resource, old.object, new)
+            new = metadata.with_generation(resource, before, new)
+        new = table.hooks.to_stored(new)
         if deletion.is_finished(table, new):
             self._remove(table, old, dry_run)
             return Stored(key, new, old.version)

@@ -89,6 +89,10 @@ class Hooks:
     The arguments are the new object, the old object or None, and the subresource or None. On an update, the hook runs
     before the generation is increased.
     """
+    to_served: Callable[[Json, str], Json] = lambda stored, api_version: stored
+    """Returns a stored object in the API version of an update, which is how the update sees its old object."""
+    to_stored: Callable[[Json], Json] = lambda obj: obj
+    """Returns a prepared object as it is stored."""
     deleting: Callable[[Json], Json] | None = None
     """Adjusts an object that is being marked for deletion. For example, a namespace's phase becomes Terminating."""
     pending: Callable[[Json], bool] | None = None

@@ -203,9 +203,9 @@ def test_items_with_the_same_keys_are_merged_and_defaults_are_part_of_a_key() ->
     ("spec", "problem"),
     [
         ({"typo": 1}, ".spec.typo: field not declared in schema"),
-        ({"size": {"a": 1}}, '.spec.size: expected scalar, got {"a":1}'),
+        ({"size": {"a": 1}}, '.spec.size: expected string, got {"a":1}'),
         ({"options": "x"}, '.spec.options: expected map, got "x"'),
-        ({"tags": ["a", "a"]}, 'duplicate entries for key v:"a"'),
+        ({"tags": ["a", "a"]}, '.spec.tags: duplicate entries for key [="a"]'),
         ({"rules": [{"to": "x"}]}, None),
         ({"rules": [3]}, ".spec.rules: associative list with keys may not have non-map elements"),
     ],

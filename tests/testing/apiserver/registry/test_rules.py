@@ -9,8 +9,8 @@ from informers import InvalidError
 from informers.objects.views import Json
 from pysedna import crds
 from pysedna.testing import FakeClient
-from pysedna.testing.apiserver.registry.rules import RULES, UNCHECKED, definition_problems
 from pysedna.testing.apiserver.registry.schema import StructuralSchema
+from pysedna.testing.apiserver.registry.schema.rules import RULES, UNCHECKED, definition_problems
 
 pytestmark = pytest.mark.needs_cel
 
@@ -44,6 +44,7 @@ def said(schema: StructuralSchema, spec: Any, old: Any = None) -> list[str]:
         ("self.ratio + 0.5 < 2.0", {"ratio": 1}, {"ratio": 2}),  # a number without a fraction is a double too
         ("self.?max.orValue(3) > 2", {}, {"max": 1}),
         ("self.__namespace__.lowerAscii() == 'a'", {"namespace": "A"}, {"namespace": "b"}),
+        ("has(self.namespace)", {"namespace": "a"}, {}),
         ("[self.min, self.max].distinct().size() == 2", {"min": 1, "max": 2}, {"min": 1, "max": 1}),
         ("self.dry__dash__run", {"dry-run": True}, {"dry-run": False}),
     ],
@@ -89,6 +90,11 @@ def test_a_transition_rule_applies_to_updates_only() -> None:
     assert said(growing, {"min": 1}) == []
     assert said(growing, {"min": 2}, old={"min": 1}) == []
     assert said(growing, {"min": 1}, old={"min": 2}) == ["spec: Invalid value: must not shrink"]
+
+
+def test_an_immutable_object_includes_its_unknown_fields() -> None:
+    frozen = schema("self == oldSelf", LIMITS | {"x-kubernetes-preserve-unknown-fields": True}, message="immutable")
+    assert said(frozen, {"min": 1, "other": 2}, old={"min": 1, "other": 1}) == ["spec: Invalid value: immutable"]
 
 
 def test_an_update_may_keep_a_value_from_before_the_rule() -> None:

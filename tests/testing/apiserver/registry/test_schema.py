@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from informers.objects.views import Json
-from pysedna.testing.apiserver.registry.schema import StructuralSchema
+from pysedna.testing.apiserver.registry.schema import PRESERVE, StructuralSchema
 from tests.support.widgets import widget_schema
 
 
@@ -48,7 +48,8 @@ def test_defaults_fill_absent_fields_also_inside_lists(schema: Json) -> None:
 
 
 def test_a_null_is_absent_unless_the_field_is_nullable(schema: Json) -> None:
-    filled = StructuralSchema(schema).default(spec(size=1, mode=None, name=None, nothing=None))
+    structural = StructuralSchema(schema)
+    filled = structural.default(structural.prune(spec(size=1, mode=None, name=None, nothing=None))[0])
     assert filled["spec"] == {"size": 1, "mode": "a", "nothing": None}
 
 
@@ -161,7 +162,9 @@ def test_all_schema_violations_are_reported_at_once(schema: Json) -> None:
         ({"type": "integer", "maximum": 3, "exclusiveMaximum": True}, 3, "should be less than 3"),
         ({"type": "integer", "multipleOf": 2}, 3, "should be a multiple of 2"),
         ({"type": "string", "minLength": 2}, "a", "should be at least 2 chars long"),
-        ({"type": "array", "uniqueItems": True}, [1, 1], "is invalid: [1, 1] has non-unique elements"),
+        ({"type": "number", "multipleOf": 0.5}, 1, "must be positive: 0"),
+        ({"type": "string", "nullable": True, "enum": ["a", None]}, None, "Unsupported value: null"),
+        ({"type": "string", "format": "cidr"}, "10.0.0.1", "must be of type cidr"),
         ({"type": "object", "minProperties": 1}, {}, "should have at least 1 properties"),
         ({"oneOf": [{"type": "string"}, {"minLength": 0}]}, "a", "must validate one and only one schema (oneOf)"),
         ({"anyOf": [{"type": "object"}, {"type": "array"}]}, "a", "must validate at least one schema (anyOf)"),
@@ -175,6 +178,7 @@ def test_each_schema_keyword_is_enforced(rule: Json, value: object, text: str) -
     assert text in problem.message
 
 
-def test_a_nullable_enum_takes_null() -> None:
-    rule = {"type": "string", "nullable": True, "enum": ["a"]}
-    assert StructuralSchema({"type": "object", "properties": {"x": rule}}).problems({"x": None}) == []
+@pytest.mark.parametrize("items", [{}, {"type": "array", "items": {"type": "object"}}])
+def test_a_list_in_an_open_field_keeps_the_fields_of_its_items(items: Json) -> None:
+    schema = StructuralSchema({"type": "object", "properties": {"spec": {PRESERVE: True, **items}}})
+    assert schema.prune({"spec": [{"name": "cache"}]}) == ({"spec": [{"name": "cache"}]}, [])
