@@ -14,7 +14,7 @@ from pysedna.controller.children.model.pause import is_paused
 from pysedna.controller.children.model.readiness import Readiness, readiness
 from pysedna.controller.children.model.result import Child, Children
 from pysedna.controller.context import Context
-from pysedna.controller.custom_resource import Condition, CustomResource, ObjectMeta, Status
+from pysedna.controller.custom_resource import Condition, CustomResource, HasConditions, ObjectMeta, Status
 from pysedna.controller.errors import (
     AddressUnavailable,
     Cancelled,
@@ -117,6 +117,7 @@ __all__ = [
     "RunnableFailed",
     "ShutdownTimeout",
     "Status",
+    "HasConditions",
     "TaskContext",
     "TemporaryError",
     "TerminalError",

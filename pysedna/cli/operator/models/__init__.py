@@ -1,8 +1,8 @@
 """`pysedna models`: prints typed classes for custom kinds, like the tool kopium from the kube-rs project.
 
-The module `shapes` decides which classes to generate and how to name them. The module `embedded` recognizes the parts
-of a schema for which lightkube already has classes. The module `source` runs datamodel-code-generator to write the
-Python code.
+The module `shapes` decides which classes to generate, and `names` how to name them. The module `embedded` recognizes
+the parts of a schema for which lightkube already has classes. The module `source` runs datamodel-code-generator to
+write the Python code.
 """
 
 from collections.abc import Sequence

@@ -6,67 +6,92 @@ the field's owner.
 """
 
 import builtins
+import hashlib
 import keyword
-import re
 import textwrap
 from bisect import insort
-from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from itertools import chain, count
 
 import msgspec
 
 from informers import Json
 from pysedna.cli.operator.models.embedded import built_in_class
+from pysedna.cli.operator.models.names import HIDDEN, Path, class_names, pascal, singular
 
 _OPEN = "x-kubernetes-preserve-unknown-fields"
-_IMPORTED = {"Annotated", "Any", "CustomResource", "Literal", "Meta", "Struct", "UnsetType"}
-_WORD = re.compile(r"[A-Z]{2,}s(?![a-z])|IPv\d|[A-Z]+\d*(?![a-z])|[A-Z]?[a-z]+\d*|\d+")
-# A generated field must not have one of the names below. For example, a field named `list` would shadow the built-in
-# type in the class body, and break the annotation `list[str]` of a later field.
-_HIDDEN = {"bool", "dict", "field", "float", "int", "list", "str"}
-_SINGULARS = (("ies$", "y"), ("(ss|ch|sh|x|tus|lias)es$", r"\1"), ("(?<!s|u|i)(?<!lia)(?<!Tl|Dn)s$", ""))
+_IMPORTED = {"Annotated", "Any", "CustomResource", "HasConditions", "Literal", "Meta", "Struct", "UnsetType"}
+_GIVEN_TO_SET = ("type", "status", "reason", "message")  # the fields of a condition that `HasConditions.set` is given
 
 
-def field_names(keys: Iterable[str], inherited: Iterable[str] = ()) -> dict[str, str]:
-    """Return the Python name for each key of an object: "pod_ips" for podIPs, "from_" for from."""
-    names, taken = {}, {*keyword.kwlist, *_HIDDEN, *inherited}
-    # Two keys can have the same snake_case form, as Istio's mirror_percent and mirrorPercent do. Handle the keys that
-    # are already in snake_case first, so that they keep their name.
-    for key in sorted(keys, key=lambda key: key != _snake(key)):
-        name = _snake(key)
-        while name in taken:
-            name += "_"
-        taken.add(name)
-        names[key] = name
-    return names
+@dataclass(frozen=True, slots=True)
+class Definitions:
+    """What a generated module defines."""
+
+    classes: dict[str, Json]
+    """The JSON Schema of each class, by its name."""
+    aliases: dict[str, str]
+    """The further names of classes that several kinds share."""
+    conditions: dict[str, str]
+    """For each status that has conditions, the class of these conditions."""
 
 
-def definitions(kinds: Mapping[str, Json]) -> dict[str, Json]:
-    """Return the JSON Schema of each class, keyed by class name. `kinds` maps each kind to its openAPIV3Schema.
+def definitions(kinds: Mapping[str, Json]) -> Definitions:
+    """Return the classes for some kinds. `kinds` maps each kind to its openAPIV3Schema.
 
-    Raises ValueError if the name of a kind cannot be the name of its class.
+    Objects share a class if they have the same structure, and either are stored in fields of the same name, or one of
+    them is the spec or the status of a kind. Raises ValueError if the name of a kind cannot be the name of its class.
     """
     for kind in kinds:
-        if not kind.isidentifier() or kind in {*keyword.kwlist, *_IMPORTED, *_HIDDEN}:
+        if not kind.isidentifier() or kind in {*keyword.kwlist, *_IMPORTED, *HIDDEN}:
             raise ValueError(f"the kind {kind} cannot be the name of a generated class")
-    found = _Classes()
-    roots = {kind: found.body(_root(schema), (kind,)) for kind, schema in kinds.items()}
-    taken = {*kinds, *_IMPORTED, *found.imported, *keyword.kwlist, *vars(builtins)}
-    name_counts = Counter(name for each in found.classes.values() for name in each.names())
-    named = {}
-    for each in sorted(found.classes.values(), key=lambda each: (len(each.paths[0]), -len(each.paths))):
-        unique = [name for name in each.names() if name_counts[name] == 1]
-        shared = each.names() if len(each.paths) > 1 else []
-        first = _names(each.paths[0])
-        numbered = (f"{first[-1]}{number}" for number in count(2))
-        name = next(name for name in chain(unique, shared, first[1:] or first, numbered) if name not in taken)
-        taken.add(name)
-        named[name] = each.schema
+    found = {kind: _Classes() for kind in kinds}
+    roots = {kind: found[kind].body(_root(schema), (kind,)) for kind, schema in kinds.items()}
+    taken = {*kinds, *_IMPORTED, *keyword.kwlist, *vars(builtins)}.union(*(each.imported for each in found.values()))
+    named: dict[str, _Class] = {}
+    # The name CertificateRequestSpec belongs to the kind CertificateRequest, and not to Certificate.
+    for kind in sorted(kinds, key=len, reverse=True):
+        classes = list(found[kind].classes.values())
+        named |= zip(class_names([each.paths for each in classes], taken), classes, strict=True)
+    return _shared(named, roots)
+
+
+def _shared(named: Mapping[str, _Class], roots: dict[str, Json]) -> Definitions:
+    """Define each shared class under the name that its first kind gives it, and make the other names aliases."""
+
+    def rank(name: str) -> tuple[bool, int, int]:
+        path = named[name].paths[0]
+        return not _is_spec_or_status(path), [*roots].index(path[0]), len(path)
+
+    of_kinds = {each.structure for each in named.values() if _is_spec_or_status(each.paths[0])}
+    first_names: dict[tuple[str, str], str] = {}
+    classes, aliases, statuses = {}, {}, set()
+    for name in sorted(named, key=rank):
+        each, path = named[name], named[name].paths[0]
+        first = first_names.setdefault((each.structure, "" if each.structure in of_kinds else path[-1]), name)
+        if first == name:
+            classes[name] = each.schema
+        else:
+            aliases[name] = first
         for use in each.uses:
-            use["$ref"] = f"#/definitions/{name}"
-    return named | roots
+            use["$ref"] = f"#/definitions/{first}"
+        if path[1:] == ("Status",):
+            statuses.add(first)
+    conditions = {name: found for name in sorted(statuses) if (found := _condition_class(classes[name], classes))}
+    return Definitions(classes | roots, aliases, conditions)
+
+
+def _is_spec_or_status(path: Path) -> bool:
+    return path[1:] in (("Spec",), ("Status",))
+
+
+def _is_condition(schema: Json) -> bool:
+    return {"type", "status"}.issubset(schema["properties"])
+
+
+def _condition_class(status: Json, classes: Mapping[str, Json]) -> str:
+    name: str = status["properties"].get("conditions", {}).get("items", {}).get("$ref", "").rpartition("/")[2]
+    return name if name and _is_condition(classes[name]) else ""
 
 
 def _root(schema: Json) -> Json:
@@ -85,32 +110,22 @@ def _root(schema: Json) -> Json:
 @dataclass
 class _Class:
     schema: Json
-    paths: list[tuple[str, ...]] = field(default_factory=list)  # shortest first
+    structure: str
+    """A hash of the fields, without their descriptions and the names of their classes."""
+    paths: list[Path] = field(default_factory=list)  # shortest first
     uses: list[Json] = field(default_factory=list)
-
-    def names(self) -> list[str]:
-        """Return the possible names for this class.
-
-        Several fields of a schema can share one class. The function `_names` suggests class names for each of these
-        fields. A name is returned only if it was suggested for every field.
-        """
-        first, *others = map(_names, self.paths)
-        return [name for name in first if all(name in other for other in others)]
 
 
 class _Classes:
-    """Collects the classes to generate, one for each nested object in the schemas.
-
-    Objects share a class if they have the same structure and are stored in fields of the same name.
-    """
+    """Collects the classes of one kind: one for all objects with the same structure in fields of the same name."""
 
     def __init__(self) -> None:
-        self.classes: dict[bytes, _Class] = {}
+        self.classes: dict[tuple[str, str, bool], _Class] = {}
         self.imported: set[str] = set()
 
-    def body(self, schema: Json, path: tuple[str, ...]) -> Json:
+    def body(self, schema: Json, path: Path) -> Json:
         parts = schema["properties"]
-        properties = {name: self._shape(part, (*path, _pascal(name))) for name, part in parts.items()}
+        properties = {name: self._shape(part, (*path, pascal(name))) for name, part in parts.items()}
         for name, shape in properties.items():
             shape.update(_description(parts[name]))
         required = [
@@ -118,9 +133,11 @@ class _Classes:
             for name in schema.get("required") or ()
             if name in parts and "default" not in parts[name] and not parts[name].get("nullable")
         ]
+        if path[-1] == "Condition" and _is_condition(schema):  # the reconciler adds the lastTransitionTime
+            required = [name for name in required if name in _GIVEN_TO_SET]
         return {"type": "object", "properties": properties, "required": required, **_description(schema)}
 
-    def _shape(self, schema: Json, path: tuple[str, ...]) -> Json:
+    def _shape(self, schema: Json, path: Path) -> Json:
         type_ = schema.get("type")
         if schema.get("x-kubernetes-int-or-string"):
             return {"type": ["integer", "string"]}
@@ -138,45 +155,17 @@ class _Classes:
             return {"type": "object", "customTypePath": f"{cls.__module__}.{cls.__name__}"}
         return self._reference(self.body(schema, path), path)
 
-    def _element(self, schema: Json, path: tuple[str, ...]) -> Json:
-        shape = self._shape(schema, (*path[:-1], _singular(path[-1])))
+    def _element(self, schema: Json, path: Path) -> Json:
+        shape = self._shape(schema, (*path[:-1], singular(path[-1])))
         return {"anyOf": [shape, {"type": "null"}]} if schema.get("nullable") else shape
 
-    def _reference(self, body: Json, path: tuple[str, ...]) -> Json:
+    def _reference(self, body: Json, path: Path) -> Json:
         fields = {name: {**shape, "description": None} for name, shape in body["properties"].items()}
-        identity = [path if len(path) == 2 else path[-1], fields, sorted(body["required"])]
-        known = self.classes.setdefault(msgspec.json.encode(identity, order="sorted"), _Class(body))
+        structure = hashlib.sha256(msgspec.json.encode([fields, sorted(body["required"])], order="sorted")).hexdigest()
+        known = self.classes.setdefault((structure, path[-1], len(path) == 2), _Class(body, structure))
         insort(known.paths, path, key=len)
-        known.uses.append({"$ref": id(known)})  # a placeholder, which `definitions` replaces once the class has a name
+        known.uses.append({"$ref": structure})  # a placeholder, which `_shared` replaces with the name of the class
         return known.uses[-1]
-
-
-def _names(path: tuple[str, ...]) -> list[str]:
-    """Return the possible names for the class of a field, shortest first.
-
-    `path` lists the kind, the field's parents and the field itself. For ("Backup", "Spec", "Storage", "Bucket"), the
-    names include "Bucket", "StorageBucket" and "BackupStorageBucket".
-    """
-    kind, *steps = path
-    inner = [step for step in steps[:-1] if step != "Spec"] + steps[-1:]
-    suffixes = ["".join(inner[start:]) for start in reversed(range(len(inner)))]
-    if steps[-1] in ("Spec", "Status", "Metadata") or len(steps) == 1:  # these names are too generic without a prefix
-        del suffixes[0]
-    names = {*suffixes, *(kind + suffix for suffix in suffixes), kind + "".join(steps)}
-    return sorted(filter(str.isidentifier, names), key=lambda name: (len(name), name))
-
-
-def _snake(key: str) -> str:
-    name = "_".join(_WORD.findall(key)).lower()
-    return name if name[:1].isalpha() else f"field_{name}"
-
-
-def _pascal(key: str) -> str:
-    return "".join(word[0].upper() + word[1:] for word in _WORD.findall(key)) or "Field"
-
-
-def _singular(name: str) -> str:
-    return next((re.sub(ending, new, name) for ending, new in _SINGULARS if re.search(ending, name)), name) or name
 
 
 def _description(schema: Json) -> Json:

@@ -7,13 +7,17 @@ from collections.abc import Mapping, Sequence
 import datamodel_code_generator as generator
 
 from informers import GroupVersionKind, Json
-from pysedna.cli.operator.models.shapes import definitions, field_names
+from pysedna.cli.operator.models.names import field_names
+from pysedna.cli.operator.models.shapes import Definitions, definitions
 from pysedna.crds.names import check_names
 
 _BASE = "pysedna.controller.CustomResource"
 _STATUS = re.compile(r"^    status: (dict|\w+Status\w*)(\[.*\])?( \| None = None)?$", re.MULTILINE)
 _STRING = "|".join(rf"{quote}(?:\\.|[^\\])*?{quote}" for quote in ('"""', '"', "'"))
-_INHERITED = ("api_version", "key", "name", "namespace")
+_IMPORT = "from pysedna.controller import CustomResource"
+# The names that a class inherits, which its fields must not have.
+_OF_KIND: tuple[str, ...] = ("api_version", "key", "name", "namespace")
+_OF_STATUS: tuple[str, ...] = ("condition", "is_true", "set")
 
 
 def module_source(crds: Sequence[Json], api_versions: Sequence[str] = ()) -> str:
@@ -32,14 +36,19 @@ def module_source(crds: Sequence[Json], api_versions: Sequence[str] = ()) -> str
     if unused := sorted({*api_versions} - {*kinds.values()}):
         known = sorted({api_version for crd in crds for api_version in _versions(crd)})
         raise ValueError(f"--api-version: expected one of {', '.join(known)} per group, got {unused[0]}")
-    classes = definitions({kind.kind: schema for kind, schema in schemas.items()})
+    defined = definitions({kind.kind: schema for kind, schema in schemas.items()})
     try:
-        text = _with_none(_generate(classes, kinds))
+        text = _with_none(_generate(defined, kinds))
     except generator.Error as error:  # for example, msgspec allows no quote in the name of a field
         raise ValueError(str(error)) from error
     for kind, api_version in kinds.items():
         text = _complete(text, kind, api_version)
-    return text.rstrip() + "\n"
+    for status, condition in defined.conditions.items():
+        text = re.sub(rf"^(class {status}\(\s*)Struct", rf"\1HasConditions[{condition}]", text, flags=re.MULTILINE)
+    if defined.conditions:
+        text = text.replace(_IMPORT, f"{_IMPORT}, HasConditions", 1)
+    aliases = "".join(f"\n{alias} = {name}" for alias, name in sorted(defined.aliases.items()))
+    return text.rstrip() + (f"\n\n{aliases}\n" if aliases else "\n")
 
 
 def _versions(crd: Json) -> dict[str, Json]:
@@ -56,11 +65,13 @@ def _version(crd: Json, chosen: Sequence[str]) -> tuple[GroupVersionKind, Json]:
         raise ValueError(f"the CRD {crd.get('metadata', {}).get('name')} lacks the field {error}") from None
 
 
-def _generate(classes: Mapping[str, Json], kinds: Mapping[str, str]) -> str:
+def _generate(defined: Definitions, kinds: Mapping[str, str]) -> str:
+    classes = defined.classes
+    inherited = dict.fromkeys(kinds, _OF_KIND) | dict.fromkeys(defined.conditions, _OF_STATUS)
     aliases = {
         f"{cls}.{key}": name
         for cls, schema in classes.items()
-        for key, name in field_names(schema["properties"], _INHERITED if cls in kinds else ()).items()
+        for key, name in field_names(schema["properties"], inherited.get(cls, ())).items()
         if name != key
     }
     for kind in kinds:
