@@ -3,9 +3,12 @@
 from copy import deepcopy
 from typing import Any
 
+import msgspec
 import pytest
+from lightkube.models.core_v1 import PodTemplateSpec, Toleration
 
 from informers.objects.views import Json
+from pysedna import crd
 from pysedna.testing.apiserver.registry.schema import INT_OR_STRING, PRESERVE
 from pysedna.testing.convergence.edits import ABSENT, EditedField, Path, changes, fields, put
 
@@ -62,6 +65,16 @@ def test_every_level_of_a_pod_template_in_the_example_is_edited() -> None:
         {"name": "web", "ports": [{"containerPort": 81}]},
         {"name": "proxy"},
     ]
+
+
+def test_an_embedded_built_in_type_is_edited_only_where_it_is_set_or_else_as_a_whole() -> None:
+    parts = [("head", PodTemplateSpec), ("worker", PodTemplateSpec | None, None), ("taints", list[Toleration], [])]
+    kind = msgspec.defstruct("Fleet", [("spec", msgspec.defstruct("Spec", parts))])
+    schema = crd(kind, "example.com/v1")["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    found = {field.name: field for field in fields({"spec": {"head": {"spec": {"hostname": "a"}}}}, schema)}
+    assert [*found] == ["spec.head", "spec.head.spec", "spec.head.spec.hostname", "spec.worker", "spec.taints"]
+    assert changes(found["spec.worker"])[0][0]["spec"]["containers"]
+    assert changes(found["spec.taints"]) == [[[{"key": "team", "operator": "Exists"}]]]
 
 
 CHANGES: dict[str, tuple[Json, Any, list[Any]]] = {

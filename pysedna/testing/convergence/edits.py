@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 from informers import Json
 from pysedna.testing.apiserver.registry.schema import INT_OR_STRING, PRESERVE, StructuralSchema
+from pysedna.testing.convergence import built_in_types
 
 ABSENT: Any = ...
 TEXTS = ("alpha", "1", "1.0.0", "10s", "1Gi", "https://example.com", "0 0 * * *", "2026-01-01T00:00:00Z")
@@ -28,7 +29,8 @@ class EditedField(NamedTuple):
     """A field that can be edited.
 
     `missing` is the number of elements of `path` that do not exist in the object. For example, it is 2 for the path
-    spec.tls.port if the object has `spec` but no `spec.tls`.
+    spec.tls.port if the object has `spec` but no `spec.tls`. `is_built_in` says whether the field is a part of an
+    embedded built-in type, such as a pod template.
     """
 
     path: Path
@@ -36,6 +38,7 @@ class EditedField(NamedTuple):
     value: Any
     optional: bool
     missing: int
+    is_built_in: bool = False
 
     @property
     def name(self) -> str:
@@ -52,7 +55,7 @@ def fields(obj: Json, schema: Json) -> Iterator[EditedField]:
     """Yield the editable fields of `obj`, which are all fields other than apiVersion, kind, metadata and status.
 
     The fields that exist in the object come first. The fields that exist only in the schema follow, ordered by how many
-    levels of their path are missing from the object.
+    levels of their path are missing from the object. Within an embedded built-in type, only existing fields count.
     """
     roots = [field for field in _parts(EditedField((), schema, obj, False, 0)) if field.path[0] not in _NOT_EDITED]
     queues: list[deque[EditedField]] = [deque(roots), *(deque() for _ in range(_DEPTH))]
@@ -68,7 +71,14 @@ def fields(obj: Json, schema: Json) -> Iterator[EditedField]:
 
 
 def _parts(field: EditedField) -> Iterator[EditedField]:
-    path, schema, value, _, missing = field
+    is_built_in = field.is_built_in or (len(field.path) > 0 and built_in_types.sample(field.schema) is not None)
+    for part in _declared_parts(field):
+        if not (is_built_in and part.missing):
+            yield part._replace(is_built_in=part.is_built_in or is_built_in)
+
+
+def _declared_parts(field: EditedField) -> Iterator[EditedField]:
+    path, schema, value, _, missing, _ = field
     if isinstance(value, list) and value:
         yield EditedField((*path, 0), schema.get("items", {}), value[0], False, missing)
     elif "properties" in schema.get("items", ()):
@@ -139,6 +149,8 @@ def _samples(schema: Json, name: str, texts: Sequence[str] = (), taken: Sequence
     """Return a few small values that match a schema. If the schema describes a map, avoid the keys in `taken`."""
     if "enum" in schema:
         return [each for each in schema["enum"] if each is not None]
+    if (sample := built_in_types.sample(schema)) and _valid(schema, [sample]):
+        return [sample]
     if "properties" in schema:
         required = {key: _samples(schema["properties"].get(key, {}), key, texts) for key in schema.get("required", ())}
         return [{key: values[0] for key, values in required.items()}] if all(required.values()) else []

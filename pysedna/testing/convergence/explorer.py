@@ -92,7 +92,7 @@ class Explorer:
         names = edits.texts_in(full) - edits.texts_in(example)
         self._change_inputs(full, [each for each in self._inputs if _key(each[0]).name in names], share=5 / 8)
         for field in edits.fields(full, self._schema) if full != example else ():
-            yield from self._edit(full, field) if not field.missing else ()
+            yield from self._edit(full, field) if not (field.missing or field.is_built_in) else ()
 
     def check(self, case: Case) -> Reference | None:
         """Play the scenario of `case` without faults, and check the result.

@@ -181,7 +181,12 @@ def report(run: ScenarioRun, problem: Problem, advice: str = "") -> AssertionErr
 
 
 def _advice(run: ScenarioRun, problem: Problem) -> str:
-    ignore = states.patterns(problem.text.splitlines())
+    # Ignoring a kind would also hide its objects that do not differ. Without the pods, little would be left to check.
+    unaffected = {
+        name for name, _ in run.step_records[problem.step].state or () if f" {name}\n" not in f"{problem.text}\n"
+    }
+    kept = {"Pod", *(name.partition("/")[0] for name in unaffected)}
+    ignore = [pattern for pattern in states.patterns(problem.text.splitlines()) if pattern not in kept]
     options, remark = [f"ignore={json.dumps(ignore)}"] if ignore else [], ""
     if run.faults:
         name, _, target, extended = run.faults[0]

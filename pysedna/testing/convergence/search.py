@@ -14,6 +14,7 @@ from informers.support import describe_exception
 from pysedna.testing.convergence import history, states
 from pysedna.testing.convergence.coverage import Coverage
 from pysedna.testing.convergence.judge import Problem, problem_of, report
+from pysedna.testing.convergence.progress import Progress
 from pysedna.testing.convergence.scenario import FAULTS, Fault, Scenario, ScenarioRun
 from pysedna.testing.convergence.simulation import play
 
@@ -60,6 +61,7 @@ class Search:
         """The fields that seem to describe past events, such as `status.lastUpgrade`. They are not compared."""
         self.references: list[Reference] = []
         self._skip = skip
+        self._progress = Progress(budget)
 
     def skips(self, name: str) -> bool:
         """Return whether the user has asked to skip the check, fault or edit with this name.
@@ -76,6 +78,8 @@ class Search:
         self.coverage.runs += 1
         self.coverage.unchecked_rules.update(run.unchecked_rules)
         self.spent += run.cost
+        if self._replayed is None:
+            self._progress.update(self.coverage.runs, self.spent)
         for step_record in run.step_records if self.skips("stale-config") else ():
             step_record.stale.clear()
         for line, (step, error, loses_events) in () if self.skips("exception") else run.exceptions.items():
