@@ -49,7 +49,7 @@ def test_a_new_project_requires_pysedna_only_in_the_version_that_has_generated_i
         "==1+local"
     }
     assert "uv" not in tomllib.loads((project / "pyproject.toml").read_text())["tool"]
-    assert "pip install pytest /path/to/pysedna'" in (project / "README.md").read_text()
+    assert "pip install pytest '/path/to/pysedna[localcluster]'" in (project / "README.md").read_text()
 
 
 def test_a_new_project_tells_uv_and_its_reader_where_the_checkout_is(tmp_path, monkeypatch):
@@ -57,7 +57,33 @@ def test_a_new_project_tells_uv_and_its_reader_where_the_checkout_is(tmp_path, m
     project = new_project(tmp_path, monkeypatch, {"url": checkout.as_uri(), "dir_info": {}})
     sources = tomllib.loads((project / "pyproject.toml").read_text())["tool"]["uv"]["sources"]
     assert sources == {"pysedna": {"path": str(checkout)}}
-    assert f"pip install pytest '{checkout}'" in (project / "README.md").read_text()
+    assert f"pip install pytest '{checkout}[localcluster]'" in (project / "README.md").read_text()
+
+
+@pytest.mark.parametrize(
+    ("origin", "source", "requirement"),
+    [
+        (
+            {"url": "file:///w/pysedna.whl", "archive_info": {}},
+            {"path": "/w/pysedna.whl"},
+            "/w/pysedna.whl[localcluster]",
+        ),
+        (
+            {"url": "https://example.com/pysedna.whl", "archive_info": {}},
+            {"url": "https://example.com/pysedna.whl"},
+            "pysedna[localcluster] @ https://example.com/pysedna.whl",
+        ),
+        (
+            {"url": "file:///src/all", "vcs_info": {"vcs": "git", "commit_id": "0123"}, "subdirectory": "pysedna"},
+            {"git": "file:///src/all", "rev": "0123", "subdirectory": "pysedna"},
+            "pysedna[localcluster] @ git+file:///src/all@0123#subdirectory=pysedna",
+        ),
+    ],
+)
+def test_a_new_project_names_the_wheel_or_repository_of_pysedna(tmp_path, monkeypatch, origin, source, requirement):
+    project = new_project(tmp_path, monkeypatch, origin)
+    assert tomllib.loads((project / "pyproject.toml").read_text())["tool"]["uv"]["sources"] == {"pysedna": source}
+    assert f"pip install pytest '{requirement}'" in (project / "README.md").read_text()
 
 
 def test_the_image_of_a_new_project_gets_only_the_package_and_its_metadata(tmp_path, monkeypatch):

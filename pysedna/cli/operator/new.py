@@ -8,7 +8,7 @@ import re
 import shlex
 import sys
 from pathlib import Path
-from urllib.parse import unquote, urlsplit
+from typing import Any
 
 import click
 
@@ -17,6 +17,7 @@ from pysedna.cli.operator.controller_module import ModuleLocation
 from pysedna.cli.operator.manifests import DEFAULT_FOLDER, folder, generate
 
 TEMPLATE = Path(__file__).parent / "project"
+_NO_CHECKOUT = "/path/to/pysedna"
 _COMMON = {  # the files that every project has, by their directory in the project
     ".": (".dockerignore", "Dockerfile", "README.md", "pyproject.toml"),
     "tests": ("test_manifests.py",),
@@ -73,12 +74,14 @@ def _copy_template(directory: Path, package: str, shape: str) -> None:
         f"src/{package}": ("controller.py", *_SHAPES[shape]),
         "tests": ("test_controller.py",),
     }
-    checkout = _checkout()
+    origin = _origin()
+    uv_source = _uv_source(origin)
     values = {
         "PROJECT": directory.name,
         "PACKAGE": package,
         "0+VERSION": importlib.metadata.version("pysedna"),  # linters want a valid version in the template
-        "CHECKOUT": shlex.quote(checkout or "/path/to/pysedna"),
+        "CHECKOUT": shlex.quote(uv_source["path"] if "dir_info" in origin else _NO_CHECKOUT),
+        "REQUIREMENT": shlex.quote(_requirement(uv_source)),
     }
     placeholder = re.compile("|".join(map(re.escape, values)))
     about = (of_shape / "about.md").read_text()
@@ -89,19 +92,39 @@ def _copy_template(directory: Path, package: str, shape: str) -> None:
                 # The template stores dotfiles without the dot, because copies and builds tend to lose hidden files.
                 text = (source / file.lstrip(".")).read_text().replace("ABOUT", about)
                 (directory / place / file).write_text(placeholder.sub(lambda found: values[found[0]], text))
-    if checkout is not None:
+    if uv_source:
+        # TOML has the same escapes as JSON.
+        table = ", ".join(f"{name} = {json.dumps(value, ensure_ascii=False)}" for name, value in uv_source.items())
         with (directory / "pyproject.toml").open("a") as settings:
-            path = json.dumps(checkout, ensure_ascii=False)  # TOML has the same escapes
-            settings.write(f"\n[tool.uv.sources]\npysedna = {{ path = {path} }}\n")
+            settings.write(f"\n[tool.uv.sources]\npysedna = {{ {table} }}\n")
 
 
-def _checkout() -> str | None:
-    """Return the folder from which pysedna was installed, which installers record as PEP 610 describes."""
-    for distribution in importlib.metadata.distributions(name="pysedna"):  # a checkout's egg-info can come first
-        origin = json.loads(distribution.read_text("direct_url.json") or "{}")
-        if "dir_info" in origin:
-            return unquote(urlsplit(origin["url"]).path)
-    return None
+def _origin() -> dict[str, Any]:
+    """Return from where pysedna was installed, as PEP 610 records it. An index leaves no record."""
+    # A checkout's egg-info can come first, and has no record.
+    records = (each.read_text("direct_url.json") for each in importlib.metadata.distributions(name="pysedna"))
+    return dict(json.loads(next(filter(None, records), "{}")))
+
+
+def _uv_source(origin: dict[str, Any]) -> dict[str, str]:
+    subdirectory = {name: origin[name] for name in origin.keys() & {"subdirectory"}}
+    match origin:
+        case {"url": url, "vcs_info": {"commit_id": commit}}:
+            return {"git": url, "rev": commit, **subdirectory}
+        case {"url": url} if url.startswith("file:"):
+            return {"path": str(Path.from_uri(url))}
+        case {"url": url}:
+            return {"url": url, **subdirectory}
+    return {}
+
+
+def _requirement(source: dict[str, str]) -> str:
+    """Return the argument with which pip installs pysedna from a source of uv."""
+    if "git" not in source and "url" not in source:
+        return f"{source.get('path', _NO_CHECKOUT)}[localcluster]"
+    url = source.get("url") or f"git+{source['git']}@{source['rev']}"
+    fragment = f"#subdirectory={source['subdirectory']}" if "subdirectory" in source else ""
+    return f"pysedna[localcluster] @ {url}{fragment}"
 
 
 def _package_name(name: str) -> str:
