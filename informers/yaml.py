@@ -31,6 +31,7 @@ __all__ = ["dump", "load", "load_all"]
 type FieldPath = tuple[str | int, ...]
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # PyYAML can be built without libyaml
+_BASE_DUMPER: Any = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
 _TAG = "tag:yaml.org,2002:"
 _TAGGED_TYPES = {
     f"{_TAG}bool": (bool,),
@@ -355,17 +356,17 @@ def _resolve(text: str) -> str | float | None:
     return text
 
 
-class _Dumper(yaml.SafeDumper):
+class _Dumper(_BASE_DUMPER):  # type: ignore[misc]
     """A dumper that writes YAML for kubectl, without aliases.
 
     By default, PyYAML does not quote some strings that kubectl would read as booleans or numbers. This dumper quotes
     those strings.
     """
 
-    def represent_data(self, data: Any) -> yaml.Node:
+    def represent_data(self, data: Any) -> Any:
         if isinstance(data, str):
             style = "|" if "\n" in data else None if _resolve(data) == data else "'"
-            return self.represent_scalar(f"{_TAG}str", data, style)
+            return self.represent_scalar(f"{_TAG}str", str.__str__(data), style)  # libyaml takes no subclass of str
         if isinstance(data, Mapping):
             for key in data:
                 if not isinstance(key, str | int | float):
