@@ -18,6 +18,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from itertools import chain
 from typing import Any, NamedTuple
 
 import msgspec
@@ -31,7 +32,8 @@ __all__ = ["dump", "load", "load_all"]
 type FieldPath = tuple[str | int, ...]
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # PyYAML can be built without libyaml
-_BASE_DUMPER: Any = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
+_DUMPER = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
+_RESOLVER: Any = yaml.resolver.Resolver()
 _TAG = "tag:yaml.org,2002:"
 _TAGGED_TYPES = {
     f"{_TAG}bool": (bool,),
@@ -164,7 +166,9 @@ def dump(document: object) -> str:
     :raises TypeError: for a value or key of another type.
     :raises ValueError: for infinity and NaN, which kubectl rejects.
     """
-    return yaml.dump(document, Dumper=_Dumper, sort_keys=False)
+    start, end = (yaml.StreamStartEvent(), yaml.DocumentStartEvent()), (yaml.DocumentEndEvent(), yaml.StreamEndEvent())
+    text: str = yaml.emit(chain(start, _events(document), end), Dumper=_DUMPER)
+    return text
 
 
 def dump_all(documents: Iterable[object]) -> str:
@@ -356,26 +360,33 @@ def _resolve(text: str) -> str | float | None:
     return text
 
 
-class _Dumper(_BASE_DUMPER):  # type: ignore[misc]
-    """A dumper that writes YAML for kubectl, without aliases.
-
-    By default, PyYAML does not quote some strings that kubectl would read as booleans or numbers. This dumper quotes
-    those strings.
-    """
-
-    def represent_data(self, data: Any) -> Any:
-        if isinstance(data, str):
-            style = "|" if "\n" in data else None if _resolve(data) == data else "'"
-            return self.represent_scalar(f"{_TAG}str", str.__str__(data), style)  # libyaml takes no subclass of str
-        if isinstance(data, Mapping):
-            for key in data:
-                if not isinstance(key, str | int | float):
-                    raise TypeError(f"expected a string, a number or a boolean as key, got {type(key).__name__}")
-            return self.represent_dict(data)
-        if isinstance(data, Sequence) and not isinstance(data, bytes | bytearray | memoryview):
-            return self.represent_list(data)
-        if isinstance(data, float) and not math.isfinite(data):
-            raise ValueError(f"expected a finite number, got {data}")
-        if data is None or isinstance(data, int | float):
-            return super().represent_data(msgspec.to_builtins(data))
+def _events(data: object) -> Iterator[yaml.Event]:
+    """Yield the events from which PyYAML writes a value. They have no aliases."""
+    if isinstance(data, str):
+        yield _string_event(str.__str__(data))  # libyaml takes no subclass of str
+    elif isinstance(data, Mapping):
+        yield yaml.MappingStartEvent(None, None, implicit=True, flow_style=False)
+        for key, value in data.items():
+            if not isinstance(key, str | int | float):
+                raise TypeError(f"expected a string, a number or a boolean as key, got {type(key).__name__}")
+            yield from _events(key)
+            yield from _events(value)
+        yield yaml.MappingEndEvent()
+    elif isinstance(data, Sequence) and not isinstance(data, bytes | bytearray | memoryview):
+        yield yaml.SequenceStartEvent(None, None, implicit=True, flow_style=False)
+        for item in data:
+            yield from _events(item)
+        yield yaml.SequenceEndEvent()
+    elif isinstance(data, float) and not math.isfinite(data):
+        raise ValueError(f"expected a finite number, got {data}")
+    elif data is None or isinstance(data, int | float):
+        text = yaml.representer.SafeRepresenter().represent_data(msgspec.to_builtins(data)).value
+        yield yaml.ScalarEvent(None, None, (True, False), text)
+    else:
         raise TypeError(f"expected a value that JSON can represent, got {type(data).__name__}")
+
+
+def _string_event(text: str) -> yaml.ScalarEvent:
+    """Quote a string if kubectl or another reader of YAML would otherwise take it for a boolean, a number or a date."""
+    is_plain = _resolve(text) == text and _RESOLVER.resolve(yaml.ScalarNode, text, (True, False)) == f"{_TAG}str"
+    return yaml.ScalarEvent(None, None, (True, True), text, style="|" if "\n" in text else None if is_plain else "'")
