@@ -158,15 +158,17 @@ def test_a_change_of_the_status_writes_no_defaults_of_the_class(app: App, way: s
     assert app.get().to_dict()["status"] == FAILED | {"attempts": {"failed": 1}}
 
 
-def test_a_condition_of_the_add_on_gets_its_time_and_is_written_once(app: App) -> None:
+@pytest.mark.parametrize("options", [ADD_ON, {"add_on": False, "report_status": False}])
+def test_a_condition_gets_its_time_and_is_written_once_where_ready_is_not_ours(app: App, options: Json) -> None:
     def reconcile(obj: Any, context: Context) -> None:
         obj.status.set("Monitored", True, reason="Scraped")
 
-    app.reconcile(reconcile, model=model(Counted), **ADD_ON)
+    app.reconcile(reconcile, model=model(Counted), **options)
     written = app.get()
-    assert written.to_dict()["status"] == {"conditions": [*FAILED["conditions"], condition(written, "Monitored")]}
+    assert written.to_dict()["status"]["conditions"] == [*FAILED["conditions"], condition(written, "Monitored")]
+    assert "observedGeneration" not in written["status"]
     assert condition(written, "Monitored")["lastTransitionTime"]
-    app.reconcile(reconcile, model=model(Counted), **ADD_ON)
+    app.reconcile(reconcile, model=model(Counted), **options)
     assert app.get().resource_version == written.resource_version
 
 
