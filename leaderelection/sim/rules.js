@@ -22,8 +22,8 @@ function simulate(settings, end) {
   const clock = (candidate, tick = now) => BigInt(tick) * BigInt(candidate.rate[0]);
   const after = (candidate, reading, seconds) => reading + BigInt(seconds) * BigInt(candidate.rate[1]);
   const passed = (candidate, reading, seconds) => clock(candidate) >= after(candidate, reading, seconds);
-  const hit = (kind, {name}) => faults.some(fault => fault.kind === kind && fault.name === name
-    && now >= fault.start + (kind === "cut") && now < (fault.end ?? Infinity));
+  const hit = (kind, {name}) => (kind === "cut" ? [now - 1, now] : [now]).every(second => faults.some(fault =>
+    fault.kind === kind && fault.name === name && second >= fault.start && second < (fault.end ?? Infinity)));
 
   function applyFaults() {
     for (const candidate of candidates) {
@@ -240,7 +240,7 @@ function safety(run) {
   const margin = Math.floor(Math.round((run.lease / fast - run.renew / slow - pause) * 1e6) / 1e6 * 10) / 10;
 
   function overlapRisk() {
-    let overlap = margin ? `for up to ${number(-margin)} s` : "after the shortest pause";
+    let overlap = margin ? `for up to ${Math.ceil(-margin)} s` : "after the shortest pause";
     const causes = stops ? [] : [LATE_DEADLINE];
     if (pause === Infinity) {
       overlap = "for any length of time";
@@ -277,12 +277,14 @@ const escape = text => text.replace(/[&<>"']/g, letter =>
 function frame(run, width, faults) {
   const letters = Math.min(Math.max(...run.names.map(name => name.length)), Math.floor(width / 30));
   const top = 22 + FAULT * faults.length;
-  return {left: 16 + 8 * letters, right: width - 14, top, bottom: top + LANE * (run.names.length + 1), letters};
+  const spread = 6 * Math.max(0, ...leaders(run).map(span => span.value - 2));
+  const bottom = top + LANE * (run.names.length + 1) + 2 * spread;
+  return {left: 16 + 8 * letters, right: width - 14, top, bottom, letters, spread};
 }
 
 /** Return the drawing, with a row at the top for each entry of `faults`. */
 function svg(run, width = 720, faults = faultsOf(run)) {
-  const {left, right, top, bottom, letters} = frame(run, width, faults), parts = [], marks = [];
+  const {left, right, top, bottom, letters, spread} = frame(run, width, faults), parts = [], marks = [];
   const scale = (right - left) / Math.max(run.end, 1), x = time => left + time * scale;
   const text = (x, y, text, attributes = "") =>
     parts.push(`<text x="${number(x)}" y="${y}"${attributes}>${escape(text)}</text>`);
@@ -390,14 +392,14 @@ function svg(run, width = 720, faults = faultsOf(run)) {
       return {start, texts: [`${leaders} for ${figure(end - start, end === run.end)} s`, leaders]};
     });
     const one = spans.find(span => span.value === 1);
-    write(y - 14, one ? [...labels, {start: one.start, texts: ["one leader"], end: one.end}] : labels);
+    write(y - 14 - spread, one ? [...labels, {start: one.start, texts: ["one leader"], end: one.end}] : labels);
   }
 
   drawFaults();
   drawAxis();
   drawShades();
   run.names.forEach((name, index) => drawLane(name, top + LANE * index + 26));
-  drawLeaders(bottom - 12);
+  drawLeaders(bottom - 12 - spread);
   return `<svg xmlns="http://www.w3.org/2000/svg" class="timeline" width="${width}" height="${bottom}" `
     + `viewBox="0 0 ${width} ${bottom}" role="img" aria-label="${escape(summary(run))}"><style>${STYLE}</style>\n`
     + `<rect class="paper" width="${width}" height="${bottom}"/>\n${parts.join("\n")}\n</svg>\n`;

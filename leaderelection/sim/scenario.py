@@ -20,9 +20,9 @@ class Fault:
     end: int | None
     """The first second after the fault, or None if the fault never ends."""
 
-    def active(self, time: int) -> bool:
-        """Return whether the fault is in effect during the second `time`."""
-        return self.start + (self.kind == "cut") <= time < (math.inf if self.end is None else self.end)
+    def covers(self, time: int) -> bool:
+        """Return whether the second `time` lies between the start and the end."""
+        return self.start <= time < (math.inf if self.end is None else self.end)
 
 
 @dataclass(frozen=True)
@@ -54,20 +54,26 @@ class Scenario:
         last = max(*events, self._last_fault)
         return self._simulate(min(self.limit, max(40, math.ceil((last + 4) / 10) * 10)))
 
+    def _is_hit(self, kind: str, name: str, time: int) -> bool:
+        """Return whether a kind of fault is in effect. A cut begins a second late, unless it follows another."""
+        own = [fault for fault in self.faults if (fault.kind, fault.name) == (kind, name)]
+        seconds = (time - 1, time) if kind == "cut" else (time,)
+        return all(any(fault.covers(second) for fault in own) for second in seconds)
+
     def _simulate(self, end: int) -> Simulation:
         names = [f"c{number}" for number in range(1, len(self.rates) + 1)]
         simulation = Simulation(self.config, *names)
         for name, rate in zip(names, self.rates, strict=True):
             simulation.set_clock(name, rate=rate)
         for time in range(end):
-            active = {(fault.kind, fault.name) for fault in self.faults if fault.active(time)}
+            cut = {name for name in names if self._is_hit("cut", name, time)}
             for name in names:
-                if ("cut", name) in active:
+                if name in cut:
                     simulation.partition(name)
             for name in names:
-                if ("cut", name) not in active:
+                if name not in cut:
                     simulation.heal(name)
-                (simulation.pause if ("paused", name) in active else simulation.resume)(name)
+                (simulation.pause if self._is_hit("paused", name, time) else simulation.resume)(name)
             simulation.tick()
         return simulation
 

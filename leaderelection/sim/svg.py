@@ -71,13 +71,17 @@ class Frame(NamedTuple):
     bottom: int
     letters: int
     """The maximum displayed length of a candidate's name, in letters. Longer names are shortened."""
+    spread: int
+    """The room that the bars of more than two leaders need above and below those of two."""
 
     @classmethod
     def of(cls, run: SimRecording) -> Frame:
         """Compute the size and the margins of the drawing of the simulation `run`."""
         letters = min(max(map(len, run.names)), _WIDTH // 30)
         top = 22 + _FAULT * len(run.faults())
-        return cls(_WIDTH, 16 + 8 * letters, _WIDTH - 14, top, top + _LANE * (len(run.names) + 1), letters)
+        spread = 6 * max([0, *(span.value - 2 for span in run.leaders())])
+        bottom = top + _LANE * (len(run.names) + 1) + 2 * spread
+        return cls(_WIDTH, 16 + 8 * letters, _WIDTH - 14, top, bottom, letters, spread)
 
 
 class _Label(NamedTuple):
@@ -101,7 +105,7 @@ def svg(run: SimRecording) -> str:
     drawing.shades()
     for index, name in enumerate(run.names):
         drawing.lane(name, drawing.frame.top + _LANE * index + 26)
-    drawing.leaders(drawing.frame.bottom - 12)
+    drawing.leaders(drawing.frame.bottom - 12 - drawing.frame.spread)
     width, height = drawing.frame.width, drawing.frame.bottom
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" class="timeline" width="{width}" height="{height}" '
@@ -182,7 +186,7 @@ class _Drawing:
                 leaders, length = _leaders(span.value), figure(span.length, cut_off=span.end == self.run.end)
                 labels.append(_Label(span.start, (f"{leaders} for {length} s", leaders)))
         labels += [_Label(span.start, ("one leader",), span.end) for span in spans if span.value == 1][:1]
-        self._labels(y - 14, labels)
+        self._labels(y - 14 - self.frame.spread, labels)
 
     def _name_fault(self, text: str, spans: list[Span[bool]], y: int) -> None:
         """Write `text` below each span that is long enough. If no span is, write `text` beside the first span."""

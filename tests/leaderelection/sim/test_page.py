@@ -75,6 +75,30 @@ def test_the_timelines_differ_only_in_the_renew_deadline(browser: Browser, tmp_p
     ]
 
 
+def test_two_cuts_that_touch_are_one_cut_on_the_page_and_on_the_command_line(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", CUT.html())
+    one = summaries(browser)
+    browser.run("location.hash = 'faults=cut:c1:6-20,cut:c1:20-32'; load()")
+    assert (summaries(browser), browser.run("state.faults.length")) == (one, 2)
+    command = "simulate --renew 20 --cut c1@6 --heal c1@20 --cut c1@20 --heal c1@32"
+    assert one[1] in CliRunner().invoke(cli, command.split()).output
+
+
+@pytest.mark.parametrize("count", [3, 4, 9])
+def test_the_bars_of_many_leaders_lie_between_their_label_and_the_edge(
+    browser: Browser, tmp_path: Path, count: int
+) -> None:
+    pauses = tuple(Fault("paused", f"c{number + 1}", 3 + 22 * number, None) for number in range(count - 1))
+    show(browser, tmp_path / "page.html", Scenario(SimConfig(), (Fraction(1),) * count, pauses).html())
+    bars, labels, height = browser.run("""{
+        const drawing = document.querySelector('svg'), all = selector => [...drawing.querySelectorAll(selector)];
+        const labels = all('text').filter(one => /leader/.test(one.textContent)).map(one => one.y.baseVal[0].value);
+        [all('path.many').map(one => one.getBBox().y), labels, drawing.height.baseVal.value]
+    }""")
+    assert len({*bars}) >= count
+    assert max(labels) + 4 <= min(bars) < max(bars) <= height - 4
+
+
 def test_faults_can_be_dragged_in_both_timelines(browser: Browser, tmp_path: Path) -> None:
     show(browser, tmp_path / "page.html", CUT.html())
     drag_handle(browser, "c1 is cut off", 12, timeline=1)

@@ -1,5 +1,6 @@
 """The drawings of a simulation."""
 
+import re
 from fractions import Fraction
 from html.parser import HTMLParser
 from itertools import product
@@ -56,12 +57,12 @@ def test_the_text_shows_who_leads_and_why_that_changes() -> None:
         ),
         (
             {"renew": 14, "rate": Fraction(1073, 1000)},  # the margin is -0.02 s
-            "Unsafe although the renew deadline is below the lease duration: leaders can overlap for up to 0.1 s, "
+            "Unsafe although the renew deadline is below the lease duration: leaders can overlap for up to 1 s, "
             "because one clock runs 7.3% faster than another.",
         ),
         (
             {"pause": 9, "rate": 2},
-            "Unsafe although the renew deadline is below the lease duration: leaders can overlap for up to 11.5 s, "
+            "Unsafe although the renew deadline is below the lease duration: leaders can overlap for up to 12 s, "
             "because a process pauses for 9 s and one clock runs 100% faster than another.",
         ),
     ],
@@ -210,3 +211,12 @@ def test_a_long_run_with_many_candidates_can_be_drawn() -> None:
     simulation = Simulation(SimConfig(), *(f"c{number}" for number in range(1, 10)))
     simulation.tick(700)
     assert len(texts(simulation.timeline().svg())) > 10
+
+
+@pytest.mark.parametrize("rates", [(98, 100), (100, 103), (70, 130), (130, 70)])
+def test_no_overlap_is_longer_than_the_stated_maximum(rates: tuple[int, int]) -> None:
+    clocks = tuple(Fraction(rate, 100) for rate in rates)
+    for renew, cut in product((14, 20, 33), range(20, 30)):
+        simulation = Scenario(SimConfig(renew_deadline=renew), clocks, (Fault("cut", "c1", cut, None),)).run()
+        stated = re.search(r"up to ([\d.]+) s", simulation.timeline().safety())
+        assert simulation.overlap <= (float(stated[1]) if stated else 0)
