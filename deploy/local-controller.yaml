@@ -1,4 +1,4 @@
-# Sedna's local controller on every node, with a tunnel that adds TLS and the token of the pod.
+# Sedna's local controller on each node, with a tunnel that adds TLS and the token of the pod.
 #
 # The account has no permissions. Its tokens only prove to the manager on which node a pod runs.
 apiVersion: v1
@@ -17,6 +17,9 @@ spec:
   selector:
     matchLabels:
       app: sedna-lc
+  updateStrategy:
+    rollingUpdate:
+      maxUnavailable: 25% # an offline node counts, so the default of 1 would let it block every upgrade
   template:
     metadata:
       labels:
@@ -26,6 +29,11 @@ spec:
       serviceAccountName: sedna-lc
       automountServiceAccountToken: false
       enableServiceLinks: false
+      tolerations:
+        - key: node-role.kubernetes.io/edge
+          operator: Exists
+        - key: nvidia.com/gpu
+          operator: Exists
       containers:
         - name: tunnel
           image: pysedna

@@ -3,12 +3,17 @@
 # To act in some namespaces only (`--namespace`), bind the ClusterRole with a RoleBinding in each of them instead of the
 # ClusterRoleBinding.
 #
-# Keep this namespace for administrators: a user who can create pods in it can act as the manager.
+# Keep this namespace for administrators: a user who can create pods in it can act as the manager. Its Pod
+# Security level is `privileged`, because a local controller mounts the disk of its node.
 ---
 apiVersion: v1
 kind: Namespace
 metadata:
   name: pysedna-system
+  labels:
+    pod-security.kubernetes.io/enforce: privileged
+    pod-security.kubernetes.io/warn: privileged
+    pod-security.kubernetes.io/audit: privileged
 ---
 apiVersion: v1
 kind: ServiceAccount

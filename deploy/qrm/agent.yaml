@@ -80,6 +80,9 @@ spec:
   selector:
     matchLabels:
       app: pysedna-qrm
+  updateStrategy:
+    rollingUpdate:
+      maxUnavailable: 25% # an offline node counts, so the default of 1 would let it block every upgrade
   template:
     metadata:
       labels:

@@ -17,7 +17,8 @@ _HEADER = """\
 # To act in some namespaces only (`--namespace`), bind the ClusterRole with a RoleBinding in each of them instead of the
 # ClusterRoleBinding.
 #
-# Keep this namespace for administrators: a user who can create pods in it can act as the manager.
+# Keep this namespace for administrators: a user who can create pods in it can act as the manager. Its Pod
+# Security level is `privileged`, because a local controller mounts the disk of its node.
 """
 
 
@@ -36,7 +37,8 @@ def generate() -> str:
     # Derived on its own, so that the Role suffices for the election wherever the ClusterRole is bound.
     election = Manager(FakeClient(), name=NAME, http=None, leader_election=LeaderElection(key))
     _, *role = rbac_manifests(election.permissions(), key)
-    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
+    labels = {f"pod-security.kubernetes.io/{mode}": "privileged" for mode in ("enforce", "warn", "audit")}
+    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE, "labels": labels}}
     return _HEADER + yaml.dump_all([namespace, *rbac_manifests(sedna_manager().permissions(crds()), key), *role])
 
 
