@@ -2256,7 +2256,7 @@ spec:
                     description: |-
                       The Model that the inference worker uses.
 
-                      If `hotUpdateEnabled` is true, the worker loads a new model without restarting.
+                      If `hotUpdateEnabled` is true and `outputDir` is in an S3 store, the worker loads a new model without restarting.
                     type: object
                     properties:
                       name:

@@ -34,7 +34,7 @@ def train() -> None:
     best = max(candidates, key=lambda limit: accuracy(limit, samples))
     model = Path(settings.model_url, "limit.txt")
     model.parent.mkdir(exist_ok=True)
-    model.write_text(f"{best:8.2f}\n")  # always the same size: a deployment does not truncate the old file
+    model.write_text(f"{best:.2f}\n")
     reporter.completed("train", {"format": "txt", "url": model})
 
 

@@ -19,7 +19,7 @@ from pysedna.sedna.edge.node import Send
 from pysedna.sedna.jobs import incremental_learning
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.testing import FakeClient
-from tests.sedna.jobs import repairs, world
+from tests.sedna.jobs import node_files, world
 from tests.sedna.jobs.kinds import JOB_KINDS
 from tests.sedna.jobs.learning_scene import LearningScene
 from tests.sedna.jobs.rollouts.fleet import Fleet, crash, models
@@ -176,17 +176,29 @@ def test_a_learning_job_finishes_its_round_and_its_objects_keep_their_identity_o
     assert scene.ledger == ledger
 
 
-def test_a_new_inference_pod_repairs_the_deployment_that_an_earlier_manager_has_recorded(
+def test_the_deployment_that_an_earlier_manager_has_recorded_is_repaired_before_a_new_worker_starts(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     scene = LearningScene(monkeypatch.setattr)
     scene.cluster = world.Cluster(objects=sample("deployed-original"))
     scene.manager = world.HandManager(scene.cluster, [incremental_learning.setup], recorder=scene.recorder)
+    scene.disk, copy = tmp_path, node_files.deploy(tmp_path, "/output/train/1/model.pb", "/models/deployed.pb")
     scene.restart_manager()
     scene.until(lambda: "a-inference-0" in scene.pods(), 60)
-    copy = repairs.deploy(tmp_path, "/output/train/1/model.pb", "/models/deployed.pb")
-    repairs.run_repair(scene.pods()["a-inference-0"], tmp_path)
-    assert copy.read_bytes() == repairs.TRAINED
+    assert copy.read_bytes() == node_files.TRAINED
+
+
+def test_a_deployment_that_an_earlier_manager_has_left_unconfirmed_is_checked(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    scene = LearningScene(monkeypatch.setattr)
+    scene.cluster = world.Cluster(objects=sample("unconfirmed-deployment"))
+    scene.manager = world.HandManager(scene.cluster, [incremental_learning.setup], recorder=scene.recorder)
+    scene.disk, worker = tmp_path, scene.pods()["a-inference-0"]["metadata"]["uid"]
+    scene.restart_manager()
+    scene.until(lambda: scene.state() == "Deploy/Failed", 60)
+    scene.pass_time(5)
+    assert scene.pods()["a-inference-0"]["metadata"]["uid"] == worker
 
 
 def test_the_objects_in_a_ledger_are_deleted_from_their_node_if_the_cluster_no_longer_has_them() -> None:

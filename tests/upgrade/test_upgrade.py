@@ -15,11 +15,10 @@ import pytest
 from informers import Object
 from pysedna.testing import LocalCluster
 from tests.controller.children.markers import MARKER
-from tests.sedna.jobs import repairs
 from tests.support.kubectl import Kubectl
 from tests.support.ports import reserve_port
 from tests.support.waiting import eventually
-from tests.upgrade.learning import COPY, ORIGINAL, Learning
+from tests.upgrade.learning import Learning, deploy_all
 from tests.upgrade.programs import Version, versions
 from tests.upgrade.scene import (
     BUDGET,
@@ -30,7 +29,6 @@ from tests.upgrade.scene import (
     NEXT_MODEL,
     NODES,
     OTHER_FINALIZER,
-    POD,
     REPLICA_SET,
     SITES,
     WORKLOADS,
@@ -61,7 +59,7 @@ class Upgrade:
     before: State
     after: State
     created_jobs: list[str]
-    inference_pod: Object
+    inference_pods: list[Object]
 
 
 def wait_until_empty(remaining: Callable[[], list[str]], what: str) -> None:
@@ -76,17 +74,16 @@ def wait_until_empty(remaining: Callable[[], list[str]], what: str) -> None:
     eventually(is_empty, what, interval=0.5, retry_on=(LookupError, OSError))
 
 
-def create_state(old: Version, scene: Scene) -> Object:
-    """Return the pod that serves a deployed model."""
+def create_state(old: Version, scene: Scene) -> list[Object]:
+    """Return the pods that serve a deployed model."""
     old.install()
     scene.create()
-    (learning := Learning(scene.client)).create()
     with reserve_port() as port, old.running(port) as processes:
-        inference_pod = learning.deploy(port)
+        inference_pods = deploy_all(scene.client, port)
         wait_until_empty(lambda: scene.unreconciled(processes) or scene.unsettled(), "the old version converges")
         scene.client.resource(MODEL).patch("fleet/shared", {"spec": {"url": NEXT_MODEL}})
         eventually(scene.updated_workers, "the old version updates the first site")
-    return inference_pod
+    return inference_pods
 
 
 @pytest.fixture(scope="module")
@@ -108,7 +105,7 @@ def upgrade(exported: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterato
         old, new = versions(exported, folder, Kubectl(cluster.kubeconfig, folder))
         scene, steps = Scene(cluster.client, exported / "examples"), Steps(old)
         steps.write_old_programs()
-        inference_pod = create_state(old, scene)
+        inference_pods = create_state(old, scene)
         before, resource_version = State.of(scene), cluster.client.resource(JOB).list().resource_version
         assert len(before.updated_workers) < len(SITES), "the rollout has ended before the old version has stopped"
 
@@ -119,7 +116,7 @@ def upgrade(exported: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterato
             steps.after_upgrade()
             eventually(lambda: len(scene.updated_workers()) == len(SITES), "the rollout goes on", interval=0.5)
             wait_until_empty(lambda: scene.unreconciled(processes) or scene.unsettled(), "the new version converges")
-            yield Upgrade(scene, before, State.of(scene), scene.jobs_created_since(resource_version), inference_pod)
+            yield Upgrade(scene, before, State.of(scene), scene.jobs_created_since(resource_version), inference_pods)
 
 
 def test_no_job_runs_again(upgrade: Upgrade) -> None:
@@ -162,15 +159,12 @@ def test_the_rollout_ends_and_replaces_each_worker_once(upgrade: Upgrade) -> Non
     assert revisions == {"2": len(SITES)}
 
 
-def test_a_deployed_model_keeps_its_worker_and_the_next_pod_repairs_its_file(upgrade: Upgrade, tmp_path: Path) -> None:
-    client, old = upgrade.scene.client, upgrade.inference_pod
-    learning = Learning(client)
-    assert learning.next_inference_pod().uid == old.uid
-    client.resource(POD).delete(old.key)
-    copy = repairs.deploy(tmp_path, ORIGINAL, COPY)
-    repairs.run_repair(learning.next_inference_pod(after=old).to_dict(), tmp_path)
-    # The first releases have not recorded which file they deployed.
-    assert copy.read_bytes() == (repairs.TRAINED if learning.has_recorded_original() else repairs.DAMAGED)
+def test_a_deployed_model_is_checked_and_keeps_its_worker_with_and_without_hot_updates(upgrade: Upgrade) -> None:
+    for old in upgrade.inference_pods:
+        learning = Learning(upgrade.scene.client, old.namespace)
+        eventually(lambda learning=learning: not learning.has_unchecked_copy(), "the deployed file is checked")
+        pod = learning.next_inference_pod()
+        assert (pod.uid, pod.deletion_timestamp) == (old.uid, None)
 
 
 def test_every_object_can_be_deleted_with_its_children_except_the_password_of_a_volume(upgrade: Upgrade) -> None:

@@ -18,7 +18,7 @@ class EvalSpec(WorkerSpec, frozen=True, kw_only=True):
 class DeployedModel(Reference, frozen=True, kw_only=True):
     """The Model that the inference worker uses.
 
-    If `hotUpdateEnabled` is true, the worker loads a new model without restarting.
+    If `hotUpdateEnabled` is true and `outputDir` is in an S3 store, the worker loads a new model without restarting.
     """
 
     hot_update_enabled: bool | None = None
@@ -43,6 +43,16 @@ class IncrementalLearningJobSpec(Base, frozen=True, kw_only=True):
     deploy_spec: DeploySpec
     output_dir: OutputDir
     credential_name: str | None = None
+
+    @property
+    def ignores_hot_update(self) -> bool:
+        """Whether the spec asks for hot updates, but keeps its files on the node, where they could be damaged."""
+        return bool(self.deploy_spec.model.hot_update_enabled) and self.output_dir.startswith("/")
+
+    @property
+    def updates_hot(self) -> bool:
+        """Whether the inference worker loads a new model without restarting."""
+        return bool(self.deploy_spec.model.hot_update_enabled) and not self.ignores_hot_update
 
 
 class IncrementalLearningJob(CustomResource):

@@ -61,6 +61,14 @@ class EdgeSink(Protocol):
         """
         return None
 
+    def note_obstacle(self, owner: Key, reason: str) -> None:
+        """Say why the objects of a job or Dataset could not be claimed. Thread-safe.
+
+        :param owner: the job or Dataset.
+        :param reason: what `withheld` returns until the next `claim`.
+        """
+        return
+
 
 class NullSink(EdgeSink):
     """An `EdgeSink` that sends nothing, for clusters without local controllers."""
@@ -99,6 +107,7 @@ class Claims(EdgeSink):
         self._claimants: set[Key] | None = set()  # jobs and Datasets for which `claim` was called; None after `restore`
         self._awaited: set[Key] = set()
         self._leftovers: dict[Key, set[str]] = {}
+        self._obstacles: dict[Key, str] = {}
 
     def claim(self, owner: Key, wanted: Mapping[str, Iterable[EdgeObject]]) -> None:
         fresh = {(node, obj.key): obj for node, objects in wanted.items() for obj in objects}
@@ -111,6 +120,7 @@ class Claims(EdgeSink):
             if key != owner:
                 needed.setdefault(node, set()).add(key)
         with self._lock:
+            self._obstacles.pop(owner, None)
             places = sorted(self._claimed.pop(owner, set()) | fresh.keys())
             touched = {
                 each[0] for each in places if self._update(each, owner, fresh.get(each), needed.get(each[0], ()))
@@ -264,7 +274,11 @@ class Claims(EdgeSink):
             for node, key in sorted(self._claimed.get(owner, ())):
                 if reason := self._nodes[node].withheld(key):
                     return f"node {node} does not get this {owner.kind}: {reason}"
-        return None
+            return self._obstacles.get(owner)
+
+    def note_obstacle(self, owner: Key, reason: str) -> None:
+        with self._lock:
+            self._obstacles[owner] = reason
 
     def status(self) -> dict[str, NodeStatus]:
         """Return the state of each known node."""

@@ -17,14 +17,14 @@ _SENT = (*_NEEDED, "s3-usehttps")
 def credential_of(obj: Object, client: Client) -> dict[str, str] | None:
     """Return the S3 settings from the Secret in an object's `spec.credentialName`.
 
-    Returns None if the object refers to no Secret. Also returns None if the object's URL points to a model hub, because
-    the Secret then holds a token for the hub instead of S3 settings.
+    Returns None if the object refers to no Secret. Also returns None if the object's URL points to a model hub or an
+    image, because the Secret then holds a token instead of S3 settings.
 
     Raises NotFoundError if the Secret does not exist, and InvalidNameError if its name is invalid. Raises
     InvalidCredential if the Secret lacks a required setting, because a local controller would crash on such a Secret.
     """
     name = obj["spec"].get("credentialName")
-    if not name or parse_hub_url(obj["spec"].get("url", "")):
+    if not name or parse_hub_url(url := obj["spec"].get("url", "")) or url.lower().startswith("oci:"):
         return None
     secret = client.resource("v1", "Secret").get(ObjectKey(obj.namespace, name))
     data = {key: base64.b64decode(value).decode(errors="replace") for key, value in (secret.get("data") or {}).items()}
@@ -55,9 +55,12 @@ def claim_with_credentials(
         sink.claim(owner, {})
         reason = "SecretNotFound" if isinstance(error, NotFoundError | InvalidNameError) else type(error).__name__
         message = f"the node does not get this {owner.kind}: {error}"
+        sink.note_obstacle(owner, message)
         recorder.event(obj, "Warning", reason, message)
         return message
     except ForbiddenError as error:
-        recorder.event(obj, "Warning", "SecretForbidden", f"the node does not get this {owner.kind}: {error}")
+        message = f"the node does not get this {owner.kind}: {error}"
+        sink.note_obstacle(owner, message)
+        recorder.event(obj, "Warning", "SecretForbidden", message)
         raise
     return sink.withheld(owner)

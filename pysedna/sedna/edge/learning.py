@@ -129,7 +129,7 @@ def edge_learning_job(
     # local controller removes the directory that is named in the last version of the job that it received. To save the
     # directory, the manager sends a version with a dummy path (`before_delete`) just before the delete. It does so even
     # if it has never sent the real path itself, because upstream Sedna's manager may have sent the real path earlier.
-    is_hot = spec["deploySpec"].get("model", {}).get("hotUpdateEnabled")
+    is_hot = job["spec"]["deploySpec"].get("model", {}).get("hotUpdateEnabled")
     return EdgeObject(
         Key.of(job),
         content([_IDLE] if rests else _visible_conditions(job, conditions, starting_point), spec, samples),
@@ -212,15 +212,18 @@ def _hot_update_file(job: Object, shown: tuple[str, str]) -> str:
 
 
 def _spec(job: Object) -> dict[str, Any]:
-    """Return a copy of the job's spec in which the deploy trigger's metric has an index, as in `precision[0]`.
+    """Return a copy of the job's spec as the local controller has to see it.
 
-    The value of a metric is a list of numbers. Without an index, the local controller would compare the whole list with
-    the threshold, and the list would never count as greater than the threshold.
+    The deploy trigger's metric gets an index, as in `precision[0]`. The value of a metric is a list of numbers. Without
+    an index, the local controller would compare the whole list with the threshold, and the list would never count as
+    greater than the threshold.
     """
     spec: dict[str, Any] = copy.deepcopy(job.to_dict()["spec"])
     condition = (spec["deploySpec"].get("trigger") or {}).get("condition")
     if condition is not None:
         condition["metric"] = edge_trigger(condition["metric"])
+    if spec["outputDir"].startswith("/") and spec["deploySpec"].get("model", {}).get("hotUpdateEnabled"):
+        spec["deploySpec"]["model"]["hotUpdateEnabled"] = False  # see `IncrementalLearningJobSpec.updates_hot`
     return spec
 
 

@@ -11,7 +11,7 @@ from pysedna.sedna.edge.errors import BadReport
 from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.model_metrics import is_number, status_metrics
 from pysedna.sedna.edge.screening import RelatedObjects, may_end_state, screen
-from pysedna.sedna.edge.stages import FAILED, put, put_report, state
+from pysedna.sedna.edge.stages import FAILED, as_unconfirmed, put, put_report, state
 
 type Status = Mapping[str, Any]
 type Fields = dict[str, Any]
@@ -46,6 +46,8 @@ def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects
         stage, _ = state(status["conditions"])
         message = f"rejected a report from {f'node {report.node}' if report.node else 'a worker'}: {error}"
         return {"conditions": put(status["conditions"], stage, FAILED, now, reason="BadReport", message=message)}
+    if fields and kind == "IncrementalLearningJob":
+        fields["conditions"] = as_unconfirmed(status["conditions"], fields["conditions"])
     if fields and kind == "LifelongLearningJob" and (known := knowledge_base(_models(report.content))):
         fields["knowledgeBase"] = known
     return fields

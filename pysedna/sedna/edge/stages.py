@@ -27,6 +27,8 @@ WAITING, READY, STARTING, RUNNING, COMPLETED, FAILED = (
 )
 AT_WORK = (STARTING, RUNNING)
 DEVICES = "device_soc_versions"
+PREVIOUS = "previous"
+"""A key in the data of Deploy/Ready until the deployment is confirmed. Its value is the `deployed_at` from before."""
 
 _FITS = {READY: (WAITING,), COMPLETED: AT_WORK, FAILED: (WAITING, *AT_WORK)}
 """Maps each condition type that a node can report to the types that are allowed to precede it.
@@ -127,6 +129,21 @@ def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now:
         data["store"] = store
     reason = "ReportedFailure" if status == FAILED else ""
     return put(conditions, stage, status, now, data=data, reason=reason, message="reported by lc")
+
+
+def deployed_at(conditions: Sequence[Condition]) -> str | None:
+    """Return the time of the last deployment that is confirmed, or None if the conditions show none."""
+    ready = newest(conditions, DEPLOY, READY) or {}
+    time = data_of(ready).get(PREVIOUS, ready.get("lastTransitionTime"))
+    return None if time is None else str(time)
+
+
+def as_unconfirmed(before: Sequence[Condition], after: Sequence[Condition]) -> Sequence[Condition]:
+    """Return the conditions after a report, with `PREVIOUS` if it is about a deployment from the node's disk."""
+    data = data_of(after[-1])
+    if state(after) != (DEPLOY, READY) or not str((data.get("store") or {}).get("outputDir")).startswith("/"):
+        return after
+    return [*after[:-1], with_data(after[-1], data | {PREVIOUS: deployed_at(before)})]
 
 
 def models_of(condition: Condition | None, side: str) -> list[dict[str, Any]]:

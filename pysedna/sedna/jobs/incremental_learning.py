@@ -37,6 +37,9 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
     return add_learning_controllers(manager, INCREMENTAL_LEARNING, options=options, sink=sink)
 
 
+_NEVER_WRITTEN = "no_hot_updates.json"
+
+
 def workers(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> list[Worker]:
     """Return the workers for training, evaluation and inference."""
     spec = job.spec
@@ -76,12 +79,13 @@ def _inference(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> Wor
     deploy = job.spec.deploy_spec
     mining = hard_example_mining(deploy.hard_example_mining)
     template, hot = deploy.template, {}
+    is_replaced = not deploy.model.hot_update_enabled or (job.spec.ignores_hot_update and _was_deployed_cold(job))
     if deploy.model.hot_update_enabled:
         template = _with_hot_updates(template, job.object)
         hot = {
             "MODEL_HOT_UPDATE": "true",
             "MODEL_POLL_PERIOD_SECONDS": str(deploy.model.poll_period_seconds),
-            "MODEL_HOT_UPDATE_CONFIG": f"{HOT_UPDATE_MOUNT}/{HOT_UPDATE_FILE}",
+            "MODEL_HOT_UPDATE_CONFIG": f"{HOT_UPDATE_MOUNT}/{_NEVER_WRITTEN if is_replaced else HOT_UPDATE_FILE}",
         }
     return learning_worker(
         job,
@@ -90,8 +94,18 @@ def _inference(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> Wor
         [Input("MODEL_URL", model=deploy.model.name, download=True)],
         options,
         environment={**mining, **hot},
-        replace_on={**mining, **hot} if hot else {**mining, "deployed": deployment_of(job)},
+        replace_on={**mining, **hot, **({"deployed": deployment_of(job)} if is_replaced else {})},
     )
+
+
+def _was_deployed_cold(job: Job[IncrementalLearningJobSpec]) -> bool:
+    """Return whether the last deployment was no hot update.
+
+    Even if hot updates have no effect, a worker keeps its variables for them, which its program may require. Its pod
+    stays the same until such a deployment. The next pod must not find the announcement of an earlier hot update.
+    """
+    hot = stages.newest(job.conditions, stages.DEPLOY, stages.RUNNING) or {}
+    return (deployment_of(job) or "") > str(hot.get("lastTransitionTime", ""))
 
 
 def _with_hot_updates(template: Mapping[str, Any], job: Object) -> dict[str, Any]:

@@ -13,7 +13,12 @@ from pysedna.sedna.edge.stages import put
 
 NOW = "2026-01-02T03:04:05Z"
 METRIC = {"condition": {"metric": "precision_delta", "operator": ">", "threshold": 0.1}}
-SPEC = {"dataset": {"name": "samples"}, "trainSpec": {"trigger": {}}, "deploySpec": {"trigger": METRIC}}
+SPEC = {
+    "outputDir": "/output",
+    "dataset": {"name": "samples"},
+    "trainSpec": {"trigger": {}},
+    "deploySpec": {"trigger": METRIC},
+}
 
 
 def job(*states: str, **metadata: Any) -> Object:

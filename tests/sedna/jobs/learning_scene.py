@@ -7,6 +7,7 @@ import base64
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -23,7 +24,7 @@ from pysedna.sedna.jobs.learning import edge_controller
 from pysedna.sedna.jobs.reconcile import controller
 from pysedna.sedna.testing.local_controller_state import LocalControllerState
 from pysedna.testing import FakeRecorder
-from tests.sedna.jobs import make, world
+from tests.sedna.jobs import make, node_files, world
 
 NODES = ("edge-0", "edge-1")
 URL, STORED_URL = "/data/d.txt", "s3://store/data/d.txt"
@@ -33,7 +34,8 @@ LOOK, WORK = 10.0, 5.0  # seconds between two looks of a local controller, and f
 class LearningScene:
     """`workers_report`: whether workers report a result before they end. `trained`: overrides in a trainer's result.
 
-    `lingering`: the names of the pods that keep running after their report.
+    `lingering`: the names of the pods that keep running after their report. `disk`: the folder with the files of the
+    nodes. Without one, each check of a deployed file passes.
     """
 
     def __init__(self, patch: Any, kind: str = "IncrementalLearningJob") -> None:
@@ -49,6 +51,7 @@ class LearningScene:
         self.manager = world.HandManager(self.cluster, setups, recorder=self.recorder, sink=self.claims)
         self.trained: dict[str, Any] = {}
         self.lingering: set[str] = set()
+        self.disk: Path | None = None
         self._reported: set[str] = set()
         self._unsent: dict[str, list[Report]] = {}
         self._looked = 0.0
@@ -163,7 +166,7 @@ class LearningScene:
 
     def step(self, most: float = LOOK) -> None:
         """Do everything that is due, then advance the clock to what comes next, at most by this many seconds."""
-        moved = [self.cluster.collect(), self.cluster.run_kubelets(), self._work()]
+        moved = [self.cluster.collect(), self._run_kubelets(), self._work()]
         moved += [self.manager.pull_all(), self.manager.run_due()]
         waits = [most, LOOK - (self.now - self._looked), *(due - self.now for due in self.manager.queue.values())]
         waits += [ready - self.now for ready in self._working.values()]
@@ -176,6 +179,18 @@ class LearningScene:
                     self._deliver(node, report)
         elif not any(moved):
             self.manager.clock.advance(max(0.001, min(waits)))
+
+    def _run_kubelets(self) -> bool:
+        if self.disk is None:
+            return self.cluster.run_kubelets()
+        pods = self.pods().items()
+        checks = {
+            name: pod for name, pod in pods if node_files.is_check(name) and "deletionTimestamp" not in pod["metadata"]
+        }
+        new = {name: pod for name, pod in checks.items() if "initContainerStatuses" not in pod["status"]}
+        for name, pod in new.items():
+            self.cluster.patch(world.POD, name, {"status": node_files.run_check(pod, self.disk)}, subresource="status")
+        return self.cluster.run_kubelets(only=lambda name: name not in checks) or bool(new)
 
     def _talk(self, node: str) -> float:
         """Send the next frame for a node. Returns the seconds until there may be another one."""
@@ -224,7 +239,7 @@ class LearningScene:
         pods = {
             pod["metadata"]["uid"]: pod
             for name, pod in self.pods().items()
-            if "inference" not in name and pod["status"].get("phase") == "Running"
+            if "inference" not in name and "-download-" not in name and pod["status"].get("phase") == "Running"
             if pod["metadata"]["uid"] not in self._reported
         }
         self._working = {uid: self._working.get(uid, self.now + WORK) for uid in pods}

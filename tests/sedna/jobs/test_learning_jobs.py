@@ -154,7 +154,8 @@ def test_a_worse_model_is_not_deployed(learning_scene: NewScene) -> None:
 def test_with_hot_updates_the_inference_worker_loads_the_new_model_while_it_runs(learning_scene: NewScene) -> None:
     spec = make.spec_of("IncrementalLearningJob")["deploySpec"]
     spec["template"]["spec"]["nodeName"] = "edge-1"
-    scene = running(learning_scene(), deploySpec={**spec, "model": {"name": "model", "hotUpdateEnabled": True}})
+    scene = learning_scene()
+    scene.start_in_store(deploySpec={**spec, "model": {"name": "model", "hotUpdateEnabled": True}})
     scene.until(lambda: scene.state() == "Deploy/Running")
     scene.pass_time(5)
     key = Key("incrementallearningjob", "ns", "a")
@@ -173,11 +174,11 @@ def test_with_hot_updates_the_inference_worker_loads_the_new_model_while_it_runs
 def test_the_folder_for_hot_updates_stays_while_the_inference_worker_runs(learning_scene: NewScene, event: str) -> None:
     scene = learning_scene()
     spec = make.spec_of("IncrementalLearningJob")["deploySpec"]
-    running(scene, deploySpec={**spec, "model": {"name": "model", "hotUpdateEnabled": True}})
+    scene.start_in_store(deploySpec={**spec, "model": {"name": "model", "hotUpdateEnabled": True}})
     scene.until(lambda: scene.state() == "Deploy/Running")
     scene.pass_time(5)
     if event == "an edit":
-        scene.cluster.patch(scene.kind, "a", {"spec": {"outputDir": "/other"}})
+        scene.cluster.patch(scene.kind, "a", {"spec": {"outputDir": "s3://store/other"}})
     else:
         scene.cut("edge-0")
         scene.pass_time(5)

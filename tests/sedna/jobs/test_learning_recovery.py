@@ -35,7 +35,8 @@ def start_second_round(scene: LearningScene) -> Any:
 def start_with_remote_hot_updates(scene: LearningScene) -> Any:
     spec = make.spec_of(INCREMENTAL)["deploySpec"]
     spec["template"]["spec"]["nodeName"] = "edge-1"
-    return start(scene, deploySpec={**spec, "model": {"name": "model", "hotUpdateEnabled": True}})
+    scene.start_in_store(deploySpec={**spec, "model": {"name": "model", "hotUpdateEnabled": True}})
+    return scene
 
 
 def next_base_model(scene: LearningScene) -> Any:
@@ -159,7 +160,7 @@ def test_every_hot_update_reaches_inference_on_another_node(learning_scene: NewS
         scene.pass_time(15)
         scene.report("edge-1", phase="deploy", status="completed")
         scene.samples(10)
-    assert scene.nodes["edge-1"].hot_updates == [f"/output/train/{number}/model.pb" for number in (1, 2, 3)]
+    assert scene.nodes["edge-1"].hot_updates == [f"s3://store/output/train/{each}/model.pb" for each in (1, 2, 3)]
     assert scene.nodes["edge-1"].removed_files == {"/var/lib/sedna/model-hot-update/-/-"}
 
 

@@ -103,9 +103,13 @@ def check(scene: LearningScene, reports: Any, frames: Any) -> None:
         else:
             scene._deliver("edge-0", Report(data, content))
     scene.pass_time(1.5)
-    assert [frame[1:] for frame in node.sent] == [frame[1:] for frame in frames]
-    for (time, *_), (recorded, *what) in zip(node.sent, frames, strict=True):
-        assert time - start == pytest.approx(recorded, abs=0.3), what
+    # The recording has no check of the deployed file. Its frame delays the next one by the pause between two frames.
+    sent = [frame for frame in node.sent if not frame[2].startswith("Deploy/Ready")]
+    checks = [time for time, _, shown in node.sent if shown.startswith("Deploy/Ready")]
+    assert [frame[1:] for frame in sent] == [frame[1:] for frame in frames]
+    for (time, *_), (recorded, *what) in zip(sent, frames, strict=True):
+        delay = 1 if any(0 < time - check < 1.3 for check in checks) else 0
+        assert time - start - delay == pytest.approx(recorded, abs=0.3), what
 
 
 def test_the_reports_of_a_recorded_round_lead_to_the_recorded_frames(learning_scene: NewScene) -> None:

@@ -143,6 +143,24 @@ def test_a_pod_that_is_restored_without_its_node_name_can_reach_only_its_node(
     assert tolerates_no_schedule() == passes_taints
 
 
+@pytest.mark.parametrize(
+    "needs",
+    [
+        {"resourceClaims": [{"name": "gpu", "resourceClaimTemplateName": "gpu"}]},
+        {"schedulingGates": [{"name": "queue"}]},
+    ],
+)
+@pytest.mark.parametrize("place", [{"nodeName": "edge-0"}, {}], ids=["by nodeName", "by the Dataset"])
+def test_a_worker_that_needs_the_scheduler_is_pinned_by_affinity(scene: FederatedScene, place: Any, needs: Any) -> None:
+    job = make.federated_manifest(trainers=1)
+    job["spec"]["trainingWorkers"][0]["template"] = make.template(**place, **needs)
+    scene.cluster.create({**job, "metadata": {"name": "defects", "namespace": "ns"}})
+    scene.settle(kubelets=False)
+    pod = scene.pods()["defects-train-0"]
+    assert (pod["spec"].get("nodeName"), pinned_node(pod["spec"]), limits(pod)) == (None, "edge-0", FOREVER)
+    assert {"operator": "Exists", "effect": "NoSchedule"} in pod["spec"]["tolerations"]
+
+
 @pytest.fixture
 def upgraded(monkeypatch: pytest.MonkeyPatch) -> world.HandManager:
     """A manager that has not run yet, and the workers of an earlier release that added no tolerations."""

@@ -22,7 +22,7 @@ from pysedna.sedna.jobs.reconcile.takeover import drift
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.kinds import JOB_KINDS
-from tests.sedna.jobs.learning_scene import NewScene
+from tests.sedna.jobs.learning_scene import STORED_URL, NewScene
 
 SEDNA = "sedna.io/v1alpha1"
 FEDERATED, SEARCH, JOINT = "FederatedLearningJob", "ObjectSearchService", "JointInferenceService"
@@ -609,11 +609,24 @@ def test_the_folder_for_hot_updates_survives_the_switch(learning_scene: NewScene
     assert scene.nodes["edge-0"].removed_files == {"/var/lib/sedna/model-hot-update/-/-"}
 
 
+def test_a_hot_update_of_files_on_the_node_that_sedna_has_begun_replaces_the_worker(learning_scene: NewScene) -> None:
+    scene, deploy = learning_scene(), make.spec_of(INCREMENTAL)["deploySpec"]
+    deploy["model"]["hotUpdateEnabled"] = True
+    inherit(scene, history(2, [*ROUND[:-1], "Deploy/Starting"]), deploySpec=deploy)
+    scene.until(lambda: scene.rounds() == 2, 60)
+    scene.until(lambda: [name for name in scene.pods() if "inference" in name] == ["a-inference-0"], 60)
+    assert scene.nodes["edge-0"].hot_updates == []
+
+
 def test_a_hot_update_reaches_the_adopted_worker_on_another_node(learning_scene: NewScene) -> None:
     scene, deploy = learning_scene(), make.spec_of(INCREMENTAL)["deploySpec"]
     deploy["model"]["hotUpdateEnabled"] = True
     deploy["template"]["spec"]["nodeName"] = "edge-1"
-    inherit(scene, history(2, [*ROUND[:-1], "Deploy/Starting"]), deploySpec=deploy)
+    scene.set_key("first")
+    store = {"outputDir": "s3://store/output", "credentialName": "keys"}
+    conditions = json.dumps(history(2, [*ROUND[:-1], "Deploy/Starting"])).replace("/output", store["outputDir"])
+    inherit(scene, json.loads(conditions), deploySpec=deploy, **store)
+    scene.cluster.patch(world.DATASET, "samples", {"spec": {"url": STORED_URL, "credentialName": "keys"}})
     scene.until(lambda: any(key.name == "a" for key in scene.nodes["edge-1"].objects))
     scene.report("edge-1", phase="deploy", status="completed")
     scene.until(lambda: scene.rounds() == 2, 30)

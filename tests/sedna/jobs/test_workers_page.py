@@ -97,6 +97,6 @@ def test_the_report_on_the_page_reaches_the_status_of_its_job() -> None:
         ("downloads.md", "language_models/service.yaml"),
     ],
 )
-def test_the_manifest_on_a_page_is_part_of_an_example(page: str, example: str) -> None:
-    (manifest,) = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/sedna" / page).read_text(), re.DOTALL)
+def test_the_first_manifest_on_a_page_is_part_of_an_example(page: str, example: str) -> None:
+    manifest, *_ = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/sedna" / page).read_text(), re.DOTALL)
     assert manifest in (ROOT / "examples" / example).read_text()

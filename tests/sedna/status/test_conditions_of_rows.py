@@ -46,10 +46,10 @@ class Scene:
         status = {"phase": "Running", "containerStatuses": [container]}
         self.cluster.patch(world.POD, pod["metadata"]["name"], {"status": status}, subresource="status")
 
-    def running(self, *, restarts: int, age: float = 0, after_run_of: float = 5) -> dict[str, Any]:
+    def running(self, *, restarts: int, age: float = 0, reason: str = "Error") -> dict[str, Any]:
         """Return the status of a container that was started `age` seconds ago, after a crash."""
         start = self.now() - age
-        last = {"exitCode": 1, "startedAt": rfc3339(start - after_run_of), "finishedAt": rfc3339(start)}
+        last = {"exitCode": 1, "reason": reason, "startedAt": rfc3339(start - 5), "finishedAt": rfc3339(start)}
         state = {"running": {"startedAt": rfc3339(start)}}
         return {"name": "a", "restartCount": restarts, "state": state, "lastState": {"terminated": last}}
 
@@ -155,14 +155,14 @@ def test_a_crash_loop_lasts_through_its_runs_and_a_restart_and_ends_after_ten_qu
 @pytest.mark.parametrize(
     ("container", "is_blamed"),
     [
-        pytest.param({"restarts": 7, "age": 80}, True, id="between two crashes"),
+        pytest.param({"restarts": 7, "age": 30}, True, id="between two crashes"),
         pytest.param({"restarts": 7, "age": 86400}, False, id="it has crashed long ago"),
-        pytest.param({"restarts": 2, "after_run_of": 86400}, False, id="its node has rebooted twice"),
+        pytest.param({"restarts": 2, "reason": "Unknown"}, False, id="its node has rebooted twice"),
         pytest.param({"restarts": 1}, False, id="it has crashed once"),
     ],
 )
 @pytest.mark.parametrize("does_another_crash", [False, True])
-def test_only_a_worker_with_recent_short_runs_keeps_crashing(
+def test_only_a_worker_with_recent_failures_of_its_own_keeps_crashing(
     scene: Scene, container: dict[str, Any], is_blamed: bool, does_another_crash: bool
 ) -> None:
     scene.create(REID, backoffLimit=100, completions=2, parallelism=2)

@@ -7,6 +7,7 @@ field.
 from collections.abc import Iterator, Mapping
 
 from pysedna.sedna.api.common import Base
+from pysedna.sedna.api.incremental_learning import IncrementalLearningJobSpec
 from pysedna.sedna.api.learning import Trigger
 from pysedna.sedna.api.workloads import DeploymentStrategy, DeploymentWorker, JobWorker
 from pysedna.sedna.jobs.children.problems import NOT_IMPLEMENTED, Problem
@@ -55,4 +56,10 @@ def ignored_fields(value: object, path: str = "spec") -> Iterator[str]:
 def ignored_problem(spec: Base) -> Problem | None:
     """Return a warning that names the ignored fields of a spec, or None if the spec sets none."""
     paths = ", ".join(ignored_fields(spec))
-    return Problem(NOT_IMPLEMENTED, f"these fields are not implemented, and have no effect: {paths}") if paths else None
+    messages = [f"these fields are not implemented, and have no effect: {paths}"] if paths else []
+    if isinstance(spec, IncrementalLearningJobSpec) and spec.ignores_hot_update:
+        messages.append(
+            "spec.deploySpec.model.hotUpdateEnabled has no effect, because outputDir is on the node: "
+            "each deployment replaces the inference worker"
+        )
+    return Problem(NOT_IMPLEMENTED, "; ".join(messages)) if messages else None

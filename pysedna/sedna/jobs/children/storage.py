@@ -2,7 +2,8 @@
 
 URLs have the same meaning as in upstream Sedna. A URL without a scheme is a path on the node, which is mounted below
 `/home/data`. If the worker's `Input` asks for a download, an init container downloads an `s3`, `http`, `https` or `hf`
-URL to `/downloads`. Upstream does not support `hf`. All other URLs are passed to the worker unchanged.
+URL to `/downloads`. A Model with an `oci` URL is mounted as an image volume. Upstream supports neither `hf` nor `oci`.
+All other URLs are passed to the worker unchanged.
 
 This module is safer than upstream in several ways:
 
@@ -23,8 +24,10 @@ from urllib.parse import SplitResult, quote, urlsplit
 from informers.support import redact_url
 from pysedna.sedna.downloader import TOKEN, URL_SYNTAX, parse_hub_url
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
+from pysedna.sedna.jobs.children import model_images
 from pysedna.sedna.jobs.children.downloads.containers import DOWNLOAD_VOLUME, DOWNLOADS, Download, Downloader
 from pysedna.sedna.jobs.children.environment import Variable, secret_variable, variables
+from pysedna.sedna.jobs.children.fields import mappings_in
 from pysedna.sedna.jobs.children.problems import (
     CREDENTIAL_CLASH,
     HOST_PATH_FORBIDDEN,
@@ -63,8 +66,9 @@ class StorageLocation:
 
     :param download: download the URL before the worker starts.
     :param indirect: the URL points to an index file, and the files that the index lists are downloaded too.
-    :param token_secret: for an `hf` URL, the name of the Secret with the token.
+    :param token_secret: for an `hf` URL or an image, the name of the Secret with the token.
     :param format: for an `hf` URL, the format of the weights.
+    :param is_image: the URL is the `oci` URL of a Model.
     """
 
     variable: str
@@ -74,16 +78,24 @@ class StorageLocation:
     credential: Credential | None = None
     token_secret: str | None = None
     format: str = ""
+    is_image: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Storage:
-    """The volumes and init containers to add to a pod, and the mounts and variables to add to each container."""
+    """The volumes, init containers and Secrets for images to add to a pod, and the additions to each container."""
 
     volumes: Sequence[dict[str, Any]] = ()
     mounts: Sequence[dict[str, Any]] = ()
     environment: Sequence[Variable] = ()
     init_containers: Sequence[dict[str, Any]] = ()
+    pull_secrets: Sequence[str] = ()
+
+    def with_pull_secrets(self, pod_spec: Mapping[str, Any]) -> dict[str, Any]:
+        """Return a pod spec with the Secrets that its kubelet needs to pull the images of Models."""
+        given = mappings_in(pod_spec, "imagePullSecrets")
+        added = [{"name": name} for name in self.pull_secrets if {"name": name} not in given]
+        return {**pod_spec, **({"imagePullSecrets": [*given, *added]} if added else {})}
 
     def beside(self, mounts: Iterable[Mapping[str, Any]]) -> Storage:
         """Return the storage for a container whose template has these mounts.
@@ -114,12 +126,14 @@ class _Location:
 
     :param host_path: the path on the node to mount. Unless `is_directory` is set, the path might be a file.
     :param download: how the data gets into the pod before the worker starts.
+    :param image: the volume and the mount of an image.
     """
 
     path: str
     host_path: str = ""
     is_directory: bool = False
     download: Download | None = None
+    image: tuple[dict[str, Any], dict[str, Any]] | None = None
 
 
 def credential(secret: str, annotations: Mapping[str, str]) -> Credential | Problem:
@@ -163,7 +177,8 @@ def storage(
     """Return the storage that a pod needs for these sources, or a Problem if one of them is unusable."""
     places: list[tuple[StorageLocation, _Location]] = []
     for source in sources:
-        place = _locate(source, host_paths)
+        images = sum(other.is_image for other, _ in places)
+        place = _locate_image(source, images) if source.is_image else _locate(source, host_paths)
         if isinstance(place, Problem):
             return place
         taken = {other.download.directory for _, other in places if other.download}
@@ -195,7 +210,18 @@ def _assemble(
         volumes += downloader.volumes()
         mounts.insert(0, {"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS, "readOnly": True})
     containers = [downloader.container(index, download) for index, download in enumerate(downloads)]
-    return Storage(volumes, mounts, [*environment, *keys], containers)
+    for volume, mount in filter(None, (place.image for _, place in places)):
+        volumes.append(volume)
+        mounts.append(mount)
+    secrets = dict.fromkeys(source.token_secret for source, _ in places if source.is_image and source.token_secret)
+    return Storage(volumes, mounts, [*environment, *keys], containers, [*secrets])
+
+
+def _locate_image(source: StorageLocation, number: int) -> _Location | Problem:
+    if not (reference := model_images.reference_of(source.url)):
+        return _invalid(source, f"expected {model_images.SYNTAX}")
+    volume, mount = model_images.volume_and_mount(number, reference)
+    return _Location(mount["mountPath"], image=(volume, mount))
 
 
 def _locate(source: StorageLocation, host_paths: HostPaths) -> _Location | Problem:

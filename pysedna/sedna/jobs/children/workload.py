@@ -23,7 +23,6 @@ from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.pods import bare_pod, pod_template, with_defaults
 from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
 from pysedna.sedna.jobs.children.references import ResolvedReferences, Version, storage_of
-from pysedna.sedna.jobs.children.repairs import with_repairs
 from pysedna.sedna.jobs.children.services import service
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.worker import Worker
@@ -194,7 +193,7 @@ def manifests(
         if isinstance(storage, Problem):
             problems[workload.name] = storage
             continue
-        children[workload.kind][workload.name] = _manifest(job, workload, storage, found)
+        children[workload.kind][workload.name] = _manifest(job, workload, storage)
     return children, problems
 
 
@@ -230,10 +229,10 @@ def _template(job: Job[Any], workload: Workload, storage: Storage) -> Mapping[st
     )
 
 
-def _manifest(job: Job[Any], workload: Workload, storage: Storage, found: ResolvedReferences) -> dict[str, Any]:
+def _manifest(job: Job[Any], workload: Workload, storage: Storage) -> dict[str, Any]:
     worker, template = workload.worker, _template(job, workload, storage)
     if workload.kind == POD:
-        return with_repairs(bare_pod(job, workload.name, template), found)
+        return bare_pod(job, workload.name, template)
     recreate = workload.is_recreated(job)
     return deployment(
         job,

@@ -12,8 +12,9 @@ transitions:
 | Starting or Running in Train or Eval | the pod has failed | Failed |
 | Completed in Train or Eval | the result is usable | Waiting, in the next stage |
 | Train/Completed or any later state | a result of the round is unusable ("unfit") | Failed |
-| Deploy/Ready | | Running if hot updates are enabled, otherwise Completed |
+| Deploy/Ready | the copy is confirmed (see `deployments`) | Running with hot updates, otherwise Completed |
 | Starting or Running in Deploy | hot updates are disabled | Completed |
+| Starting or Running in Deploy | hot updates are enabled, but have no effect | Deploy/Waiting |
 | Deploy/Completed | | Train/Waiting, in the next round |
 | Failed in any stage | the backoff has elapsed (see below) | Train/Waiting, in the same round |
 | any | the spec, the Dataset or a Model has changed | Train/Waiting, in the same round |
@@ -63,6 +64,8 @@ class RoundInputs:
     - `failure`: why the worker of the current stage has failed.
     - `unfit`: why a result of this round cannot be used.
     - `hot_update`: whether the inference worker loads a new model while it runs.
+    - `ignores_hot_update`: whether the spec asks for that in vain.
+    - `unconfirmed`: whether the files of the deployment have yet to pass their check.
     """
 
     dataset: str = ""
@@ -75,6 +78,8 @@ class RoundInputs:
     failure: str = ""
     unfit: str = ""
     hot_update: bool = False
+    ignores_hot_update: bool = False
+    unconfirmed: bool = False
 
 
 def step(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequence[Condition]:
@@ -93,6 +98,8 @@ def step(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequ
         return _prepare(conditions, inputs, now)
     if type in stages.AT_WORK and stage != stages.DEPLOY:
         return _watch(conditions, inputs, now)
+    if type in stages.AT_WORK and inputs.ignores_hot_update:  # another manager has begun one, so nothing is copied yet
+        return put(conditions, stage, stages.WAITING, now)
     # In Deploy/Starting and Deploy/Running, the job waits for the inference worker to report that it has loaded the new
     # model. The worker sends that report only if hot updates are enabled. Sedna's Global Manager can leave a job in
     # these states even without hot updates. Such a job would wait forever, so complete the stage here.
@@ -169,6 +176,8 @@ def _prepare(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> 
     arrive before the training worker starts.
     """
     stage, _ = state(conditions)
+    if stage == stages.DEPLOY and inputs.unconfirmed:
+        return conditions
     if stage == stages.DEPLOY:
         return put(conditions, stage, stages.RUNNING if inputs.hot_update else stages.COMPLETED, now)
     if stage == stages.TRAIN and inputs.basis and round_of(conditions[-1]) > _base(conditions).get("round", 0) + 1:

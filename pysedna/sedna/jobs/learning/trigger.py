@@ -4,6 +4,8 @@ The local controller alone decides when a training starts. The manager evaluates
 only to tell when a training is overdue.
 """
 
+from bisect import bisect_left
+
 from pysedna.sedna.api.learning import Timer, TriggerCondition
 
 DAY = 86400
@@ -25,6 +27,17 @@ def training_samples(counted: int, used: int, share: float) -> int:
     controller rounds down for each batch, so the local controller's number can be lower.
     """
     return int(share * max(0, counted - used))
+
+
+def needed_samples(condition: TriggerCondition, share: float) -> int | None:
+    """Return how many new samples it takes to meet a trigger, or None if no number of samples does."""
+
+    def is_enough(new: int) -> bool:
+        number = training_samples(new, 0, share)
+        return is_met(condition, number) or number > condition.threshold
+
+    needed = bisect_left(range(2**53), True, key=is_enough)
+    return needed if is_met(condition, training_samples(needed, 0, share)) else None
 
 
 def is_met(condition: TriggerCondition, value: float) -> bool:

@@ -144,5 +144,4 @@ def _attempt_of(job: Job[Any]) -> list[Any]:
 
 def deployment_of(job: Job[Any]) -> str | None:
     """Return a value that identifies the last deployment of a model, or None if no model has been deployed yet."""
-    deployed = newest(job.conditions, stages.DEPLOY, stages.READY)
-    return job.deployed if deployed is None else str(deployed.get("lastTransitionTime"))
+    return stages.deployed_at(job.conditions) or job.deployed

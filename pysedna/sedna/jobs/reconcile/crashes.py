@@ -1,7 +1,8 @@
 """Decides whether the workers of a job keep crashing, for the condition Crashing. Does no I/O.
 
 A worker runs for a moment between two crashes, and the condition Ready follows that. Crashing stays until the worker
-has run for `STABLE_SECONDS`, so its lastTransitionTime is the start of the crashes.
+has run for `STABLE_SECONDS`, and clearly longer than its last run. So its lastTransitionTime is the start of the
+crashes.
 """
 
 import math
@@ -11,12 +12,13 @@ from typing import Any, NamedTuple
 from informers import Object
 from informers.objects import CRASH_LOOP, container_statuses, failure_message, unix_time
 from pysedna.sedna.jobs.children.downloads.containers import runs_downloader
-from pysedna.sedna.jobs.children.pod_state import CRASHES, clock_lag, has_crashed, is_active
+from pysedna.sedna.jobs.children.pod_state import CRASHES, VANISHED, clock_lag, has_crashed, is_active
 from pysedna.sedna.jobs.children.problems import RETRYING, Problem, combine
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 from pysedna.sedna.jobs.reconcile.readiness import Verdict
 
 STABLE_SECONDS = 600.0  # a kubelet resets its backoff after a run of this length
+LONGEST_STABLE_SECONDS = 7200.0  # a worker that fails after weeks must not count as crashing for weeks
 RECHECK_SECONDS = 60.0
 
 
@@ -28,17 +30,17 @@ class Crash(NamedTuple):
 
 
 def repeated_crash(pod: Object, now: float) -> Crash | None:
-    """Return the first container of an active pod that has exited again after a short run, and is not stable yet."""
+    """Return the first container of an active pod that has failed again, and is not stable yet."""
     status = pod.get("status") or {}
     finished = [each for each in status.get("initContainerStatuses") or () if _has_succeeded(each)]
     for container in container_statuses(status) if is_active(pod) else ():
         state, name = container.get("state") or {}, str(container.get("name"))
         ended = state.get("terminated") or (container.get("lastState") or {}).get("terminated")
         exits = (container.get("restartCount") or 0) + ("running" not in state)
-        if not ended or exits < 2 or runs_downloader(container) or container in finished:
+        if not ended or exits < 2 or runs_downloader(container) or container in finished or _is_reboot(pod, ended):
             continue
         lasted = unix_time(ended.get("finishedAt"), 0.0) - unix_time(ended.get("startedAt"), math.inf)
-        if lasted < STABLE_SECONDS and _is_unstable(pod, state, now):
+        if _is_unstable(pod, state, now, min(max(STABLE_SECONDS, 2 * lasted), LONGEST_STABLE_SECONDS)):
             why = f" ({ended['reason']})" if ended.get("reason", "Error") != "Error" else ""
             return Crash(name, f"pod {pod.name}: container {name} keeps exiting with code {ended.get('exitCode')}{why}")
     return None
@@ -48,13 +50,21 @@ def _has_succeeded(container: Mapping[str, Any]) -> bool:
     return bool(((container.get("state") or {}).get("terminated") or {}).get("exitCode") == 0)
 
 
-def _is_unstable(pod: Object, state: Mapping[str, Any], now: float) -> bool:
-    """Return whether a container that has been restarted is down, or has not run for long."""
+def _is_reboot(pod: Object, ended: Mapping[str, Any]) -> bool:
+    """Return whether a container has ended with its node: it has vanished, or its pod has had to be set up again."""
+    conditions = (pod.get("status") or {}).get("conditions") or ()
+    set_up = [each.get("lastTransitionTime") for each in conditions if each.get("type") == "PodReadyToStartContainers"]
+    finished = unix_time(ended.get("finishedAt"), math.inf)
+    return ended.get("reason") in VANISHED or any(unix_time(time, 0.0) > finished for time in set_up)
+
+
+def _is_unstable(pod: Object, state: Mapping[str, Any], now: float, stable: float) -> bool:
+    """Return whether a container that has been restarted is down, or has run for less than `stable` seconds."""
     if "running" not in state:
         return has_crashed(pod)
     # The clock of an edge node may be right, or as wrong as when the node accepted the pod.
     started = unix_time(state["running"].get("startedAt"), math.inf)
-    return any(abs(now - started - lag) < STABLE_SECONDS for lag in (0.0, clock_lag(pod)))
+    return any(abs(now - started - lag) < stable for lag in (0.0, clock_lag(pod)))
 
 
 def repeated_failure(failed: Sequence[Object], successor: Object | None, now: float) -> Problem | None:

@@ -70,7 +70,7 @@ class Observer[S: Base]:
         workloads = workloads_of(job, workers, self._lifecycle.workload_kind)
         cached_for = job.namespace if options.host_paths.allowed else None
         downloader = Downloader(options.downloader_image, cached_for)
-        found = replace(found, downloader=downloader, repairs=self._lifecycle.repairs(job, found))
+        found = replace(found, downloader=downloader)
         snapshot = with_inputs(
             JobSnapshot(
                 job,

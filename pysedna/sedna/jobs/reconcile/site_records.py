@@ -11,6 +11,9 @@ from informers import InformersError, Object, ObjectKey
 from informers.record import EventRecorder
 from pysedna.controller import Context, FailedWrite, Manager
 from pysedna.sedna.api.common import MODEL
+from pysedna.sedna.jobs.children.labels import slot_of
+from pysedna.sedna.jobs.children.pinning import node_names
+from pysedna.sedna.jobs.children.pod_state import is_ready
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile import record_store, rollouts
 from pysedna.sedna.jobs.reconcile.decision import Choice
@@ -59,11 +62,17 @@ class Sites:
                 self._recorder.event(job, "Warning", record.warning.reason, record.warning.message)
         return Choice(chosen, requeue_after=self.warnings.requeue_after(job.key))
 
-    def pause(self, job: Object, context: Context) -> None:
+    def pause(self, job: Object, pods: Iterable[Object], context: Context) -> None:
         """Record that the workers of a paused or invalid job cannot be replaced, so that no rollout waits for them."""
         records = self.records.of_job(job, context)
         models = (site.model for site in map(read_site, records.values()) if site is not None)
-        for record in rollouts.paused_records(records, _rollouts(self._of_models(job.namespace, models, context))):
+        of_models = _rollouts(self._of_models(job.namespace, models, context))
+        ready = {
+            (slot_of(pod.labels, job.kind)[0], node)
+            for pod in filter(is_ready, pods)
+            for node in ("", *node_names(pod))
+        }
+        for record in rollouts.paused_records(records, of_models, ready):
             _save(context, job, record)
 
     def _of_models(self, namespace: str, names: Iterable[str], context: Context) -> Mapping[str, Object | None]:

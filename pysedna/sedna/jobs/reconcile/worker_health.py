@@ -92,6 +92,7 @@ def health(workload: Workload, snapshot: JobSnapshot, spec_hash: str | None, *, 
         restarts=min(map(restarts, filter(is_active, pods)), default=0),
         is_running=any(pod_state(pod) is PodState.RUNNING for pod in active),
         has_crashed=any(map(has_crashed, own)),
+        has_ready_pod=any(map(is_ready, pods)),
     )
 
 

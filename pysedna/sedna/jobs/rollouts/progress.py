@@ -166,7 +166,7 @@ def progress_of(model: ObjectKey, rollout: Rollout, sites: Sites) -> Progress:
         rollout.skipped,
         last_good_url,
         *groups,
-        serving=sum(site.state == "Serving" for site in sites.values()),
+        serving=sum(site.state == "Serving" or site.serves_paused for site in sites.values()),
         unready=unready,
         waits_for_unready=bool(rollout.blocker) and not replacing and not all(site.is_up for site in unready),
     )

@@ -174,7 +174,7 @@ class Fleet:
             if any(word in init["args"][0] for word in self.gone) and not is_cached:
                 return {"initContainerStatuses": [{"name": init["name"], "state": {"terminated": {"exitCode": 11}}}]}
         text = "" if "-download-" in pod["metadata"]["name"] else json.dumps(spec)
-        if "missing" in spec["containers"][0]["image"]:
+        if any("missing" in str(each.get("image")) for each in (spec["containers"][0], *spec.get("volumes", ()))):
             return {"containerStatuses": [waiting("ImagePullBackOff")]}
         if "crash" in text:
             return {"phase": "Running", "containerStatuses": [waiting("CrashLoopBackOff")]}

@@ -62,3 +62,14 @@ def test_a_service_names_the_broken_site_behind_which_it_waits(fleet: Fleet, fau
         crash(fleet, 0 if fault == "after its trial" else 1)
     fleet.pass_time(40)
     assert text in fleet.site(2)["message"]
+
+
+@pytest.mark.parametrize("paused", [(world.JI, "site-0"), (world.DEPLOYMENT, "site-0-deployment-edge")])
+def test_a_paused_site_counts_as_serving_for_as_long_as_its_worker_is_ready(paused: tuple[world.Kind, str]) -> None:
+    fleet = Fleet(2)
+    fleet.annotate(*paused, PAUSED, "true")
+    fleet.pass_time(20)
+    assert "2 serving" in fleet.condition("RolledOut")["message"]
+    crash(fleet, 0)
+    fleet.pass_time(20)
+    assert "1 serving" in fleet.condition("RolledOut")["message"]

@@ -5,23 +5,30 @@ way as the worker: with the worker's network, service account, labels and annota
 worker's ports, devices or disks, so it can run while the old worker is still using them. The functions here do no I/O.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from informers import Object
 from informers.objects import container_statuses
 from pysedna.sedna.api.common import GROUP
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.downloads.resources import Requests, for_worker, with_requests, with_resources_of
+from pysedna.sedna.jobs.children.downloads.resources import (
+    Requests,
+    for_worker,
+    pod_resources,
+    with_requests,
+    with_resources_of,
+)
 from pysedna.sedna.jobs.children.fields import mappings_in
 from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.names import LABEL_LIMIT
 from pysedna.sedna.jobs.children.pod_state import PodState, is_admitted, pod_problem, pod_state
 from pysedna.sedna.jobs.children.pods import annotations_for_pod
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.workload import Workload, cache_user
 
-_INFIX = "-download-"
+_INFIX, _HASH_LENGTH = "-download-", 8
 WORKER_TYPE = "model-download"
 _INHERITED = (
     *("hostNetwork", "hostAliases", "dnsPolicy", "dnsConfig"),
@@ -45,7 +52,7 @@ def download_pod(
     :param requests: the CPU and memory that each container requests, or None for what the worker requests.
     :param run: goes into the pod's name, so that a new pod can repeat the work of an earlier pod.
     """
-    spec, metadata = workload.template["spec"], workload.template.get("metadata") or {}
+    spec = workload.template["spec"]
     downloads = [
         with_requests(for_worker(each, spec, cache_user(job, workload)), requests) for each in storage.init_containers
     ]
@@ -53,8 +60,25 @@ def download_pod(
     checked = [volume.get("name") for volume in volumes if volume.keys() & _CHECKED_VOLUMES]
     pulls = [with_requests(each, requests) for each in _image_containers(spec, storage, checked)]
     mounted = [mount["name"] for container in (*downloads, *pulls) for mount in container.get("volumeMounts", ())]
+    volumes = [volume for volume in volumes if volume.get("name") in mounted]
+    name = download_pod_name(workload.name, [workload.spec_hash, node, run])
+    pod = pod_beside(job, workload, name, node, downloads, pulls, volumes, requests)
+    return {**pod, "spec": storage.with_pull_secrets(pod["spec"])}
+
+
+def pod_beside(
+    job: Job[Any],
+    workload: Workload,
+    name: str,
+    node: str,
+    init_containers: Sequence[Mapping[str, Any]],
+    containers: Sequence[Mapping[str, Any]],
+    volumes: Sequence[Mapping[str, Any]],
+    requests: Requests,
+) -> dict[str, Any]:
+    """Return a download pod with these containers and volumes, and with the other settings of a worker."""
+    spec, metadata = workload.template["spec"], workload.template.get("metadata") or {}
     own_labels = {**(metadata.get("labels") or {}), **labels.selector(job, WORKER_TYPE)}
-    name = workload.name + _INFIX + labels.spec_hash([workload.spec_hash, node, run])[:8]
     return {
         "apiVersion": "v1",
         "kind": "Pod",
@@ -62,13 +86,14 @@ def download_pod(
         "spec": {
             **{field: spec[field] for field in _INHERITED if field in spec},
             **({"nodeName": node} if node else node_constraints(spec)),
+            **pod_resources(spec, requests),
             "restartPolicy": "OnFailure",
             # The pod has the labels of the worker's template, so a Service may select it. Nothing ever satisfies this
             # readiness gate, so the pod never becomes ready and gets no requests.
             "readinessGates": [{"conditionType": f"{GROUP}/serves"}],
-            **({"initContainers": downloads} if downloads else {}),
-            "containers": pulls,
-            **({"volumes": [volume for volume in volumes if volume.get("name") in mounted]} if mounted else {}),
+            **({"initContainers": init_containers} if init_containers else {}),
+            "containers": containers,
+            **({"volumes": volumes} if volumes else {}),
         },
     }
 
@@ -97,9 +122,22 @@ def _needs_object(variable: Mapping[str, Any]) -> bool:
     return isinstance(source, Mapping) and bool(source.keys() & {"secretKeyRef", "configMapKeyRef"})
 
 
-def workload_name_of(pod: Object) -> str:
-    """Return the name of the workload for which a download pod prepares a node."""
-    return pod.name.rpartition(_INFIX)[0]
+def download_pod_name(workload: str, identity: object) -> str:
+    """Return the name of a download pod for the workload with this name. `identity` is any JSON value."""
+    return name_prefix(workload) + labels.spec_hash(identity)[:_HASH_LENGTH]
+
+
+def name_prefix(workload: str) -> str:
+    """Return how the names of a workload's download pods begin. A pod's name is its host name, and must be short."""
+    room = LABEL_LIMIT - len(_INFIX) - _HASH_LENGTH
+    if len(workload) > room:
+        workload = f"{workload[: room - _HASH_LENGTH - 1].rstrip('.')}-{labels.spec_hash(workload)[:_HASH_LENGTH]}"
+    return workload + _INFIX
+
+
+def name_prefix_of(pod: Object) -> str:
+    """Return the `name_prefix` of the workload for which a download pod prepares a node."""
+    return pod.name[:-_HASH_LENGTH]
 
 
 def node_constraints(pod_spec: Mapping[str, Any]) -> dict[str, Any]:

@@ -26,7 +26,12 @@ NO_REQUESTS, SMALL_REQUESTS = {"cpu": "0", "memory": "0"}, _SMALL["requests"]
 
 
 def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], user: CacheUser) -> dict[str, Any]:
-    """Return a download container with the security context and the resources of the worker's main container."""
+    """Return a download container with the worker's settings, security context and resources."""
+    return like_worker(with_settings(download, pod_spec["containers"], user), pod_spec)
+
+
+def like_worker(container: Mapping[str, Any], pod_spec: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a container of the downloader's image with the security context and the resources of a worker."""
     # Copy the settings of the worker's container that has the highest memory limit. The memory limit of a sidecar
     # container may be too low for a download.
     main = max(
@@ -41,9 +46,8 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], user: Cach
         # The pod requires a non-root user but names no user ID, so the kubelet checks the default user of each image.
         # The default user of the download image is root. Set a non-root user ID, so that the container can start.
         context["runAsUser"] = _NOBODY
-    download = with_settings(download, pod_spec["containers"], user)
-    context |= download.get("securityContext", {})
-    return with_resources_of(main, {**download, "securityContext": context})
+    context |= container.get("securityContext", {})
+    return with_resources_of(main, {**container, "securityContext": context})
 
 
 def with_resources_of(main: Mapping[str, Any], container: Mapping[str, Any]) -> dict[str, Any]:
@@ -72,6 +76,19 @@ def with_requests(container: Mapping[str, Any], requests: Requests) -> dict[str,
     limits = {name: min(given, _SMALL["limits"], key=lambda each: _amount(each, name))[name] for name in given}
     lowest = {name: min(requests, limits, key=lambda each: _amount(each, name))[name] for name in requests}
     return {**container, "resources": {"requests": lowest, **({"limits": limits} if limits else {})}}
+
+
+def pod_resources(pod_spec: Mapping[str, Any], requests: Requests) -> dict[str, Any]:
+    """Return the field `resources` for the spec of a download pod, if the worker has resources for its whole pod.
+
+    A quota then admits the worker although its containers have no limits.
+    """
+    found = with_resources_of(pod_spec, {})
+    if not found or requests is None:
+        return found
+    small = with_requests(found, requests)["resources"]
+    # Without requests of its own, the pod requests what its containers do.
+    return {"resources": {"limits": small["limits"]} if "limits" in small else small}
 
 
 def minimum_requests(rejection: str) -> Mapping[str, str]:

@@ -1,0 +1,124 @@
+"""Confirms that the model which an incremental learning job deploys has arrived. The only I/O is dry-run requests.
+
+A local controller deploys a model by copying the trained file, the *original*, to the path of a Model. If both files
+are on the node, it does not truncate the target, so the copy of a smaller model ends with bytes of the old model. It
+also reports success if the copy fails, as for a directory. So a pod on that node checks and repairs each copy (see
+`check_pod`). Two keys in the data of the condition Deploy/Ready track this:
+
+- `originals` lists the copies that have yet to be checked. It is emptied as soon as the pod has a verdict.
+- `previous` is there until the check has passed. Meanwhile, and after a failed check, the job's worker and the Model's
+  status remain those of the previous deployment (see `stages.deployed_at`).
+
+A LifelongLearningJob needs none of this: it deploys a pickle file, and pickle ignores bytes after the end of its data.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from informers.kinds import POD
+from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, Model
+from pysedna.sedna.edge import stages
+from pysedna.sedna.edge.stages import PREVIOUS, Condition, data_of, models_of, newest, state, with_data
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.labels import spec_hash
+from pysedna.sedna.jobs.children.problems import CHECKING_MODEL, DOWNLOADING, Problem
+from pysedna.sedna.jobs.children.references import ResolvedReferences
+from pysedna.sedna.jobs.learning.check_pod import check_pod, check_pod_name, failure_of
+from pysedna.sedna.jobs.learning.checks import suits
+from pysedna.sedna.jobs.learning.workers import INFERENCE
+from pysedna.sedna.jobs.reconcile.observed import CopyCheck, JobSnapshot
+from pysedna.sedna.jobs.reconcile.preparation import DryRun, run_download_pod
+
+ORIGINALS = "originals"
+
+
+def with_check(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
+    """Return the snapshot with the pod that checks the last deployment and with its verdict, if a check is due."""
+    job, found, observed = snapshot.job, snapshot.references, snapshot.observed
+    copies = _unchecked_copies(job, found)
+    if not copies or not isinstance(dataset := found.datasets.get(job.spec.dataset.name), Dataset):
+        return snapshot
+    inference = next(each for each in snapshot.workloads if each.worker.type == INFERENCE)
+    node = dataset.spec.node_name
+    name = check_pod_name(job, [_deployment(job.conditions).get("lastTransitionTime"), copies, node])
+    build = partial(check_pod, job, name, node, inference, copies, found)
+    step = run_download_pod([partial(build, as_root=True), partial(build, as_root=False)], node, snapshot, dry_run)
+    is_under_way = step.wait is not None and step.wait.reason == DOWNLOADING
+    problem = step.wait and Problem(
+        CHECKING_MODEL if is_under_way else step.wait.reason,
+        f"the deployed model has yet to be checked: {step.wait.message}",
+    )
+    failure = failure_of(observed.download_pods[name]) if name in observed.download_pods else ""
+    before = snapshot.replacements
+    # A worker that started now could load a file that is about to be repaired.
+    waits = {inference.name} - observed.of(POD).keys() if is_under_way else set()
+    after = replace(
+        before,
+        held={*before.held, *waits},
+        download_pods={**before.download_pods, **({name: step.pod} if step.pod else {})},
+        requeue_after=min(filter(None, (before.requeue_after, step.retry_after)), default=None),
+    )
+    return replace(snapshot, replacements=after, copy_check=CopyCheck(None if failure else problem, failure))
+
+
+def recorded(snapshot: JobSnapshot, conditions: Sequence[Condition]) -> Sequence[Condition]:
+    """Return the conditions with the copies that a new deployment has made, or with the verdict on these copies."""
+    deployment, check = _deployment(conditions), snapshot.copy_check
+    data = data_of(deployment)
+    if check is not None and check.problem is None:
+        data[ORIGINALS] = {}
+        if not check.failure:
+            data.pop(PREVIOUS, None)
+    elif _is_new(conditions) and snapshot.job.spec.deploy_spec.model.name in snapshot.references.models:
+        data[ORIGINALS] = _find_originals(snapshot.job, snapshot.references)
+        if not data[ORIGINALS]:
+            data.pop(PREVIOUS, None)
+    else:
+        return conditions
+    return [with_data(each, data) if each == deployment else each for each in conditions]
+
+
+def is_confirmed(conditions: Sequence[Condition]) -> bool:
+    """Return False if the last deployment is being checked, or has failed its check."""
+    return PREVIOUS not in data_of(_deployment(conditions))
+
+
+def _deployment(conditions: Sequence[Condition]) -> Condition:
+    return newest(conditions, stages.DEPLOY, stages.READY) or {}
+
+
+def _is_new(conditions: Sequence[Condition]) -> bool:
+    data = data_of(_deployment(conditions))
+    return state(conditions) == (stages.DEPLOY, stages.READY) and PREVIOUS in data and ORIGINALS not in data
+
+
+def _unchecked_copies(job: Job[Any], found: ResolvedReferences) -> list[tuple[str, str]]:
+    """Return the original and the copy for each Model that the last deployment has overwritten."""
+    originals = data_of(_deployment(job.conditions)).get(ORIGINALS)
+    if not isinstance(originals, dict):
+        originals = _find_originals(job, found) if _is_new(job.conditions) else {}
+    models = [model for model in found.models.values() if isinstance(model, Model)]
+    pairs = [(str(originals[_identity(model)]), model.spec.url) for model in models if _identity(model) in originals]
+    return [pair for pair in pairs if not any(map(found.host_paths.check, pair))]
+
+
+def _find_originals(job: Job[Any], found: ResolvedReferences) -> dict[str, str]:
+    """Return the path of the original for each Model that the current round overwrites, by a hash of the Model."""
+    spec: IncrementalLearningJobSpec = job.spec
+    trained = models_of(newest(job.conditions, stages.TRAIN, stages.COMPLETED), "output")
+    models = [
+        found.models.get(each.name) for each in (spec.deploy_spec.model, spec.eval_spec.initial_eval_model) if each
+    ]
+    copied = {
+        _identity(model): next((str(each.get("url")) for each in trained if suits(each, model)), "")
+        for model in models
+        if isinstance(model, Model) and model.spec.url.startswith("/")
+    }
+    return {identity: path for identity, path in copied.items() if path.startswith("/")}
+
+
+def _identity(model: Model) -> str:
+    """Return a hash that changes when the Model gets another URL, or is deleted and created again."""
+    return spec_hash([model.metadata.uid, model.spec.url])
