@@ -102,7 +102,7 @@ def read_cluster(
         jobs=found,
         nodes=_nodes(client),
         datasets=datasets_of(_datasets(client, namespaces), found),
-        stopping=stopping_pods(workers, [kind.kind for kind in kinds]),
+        stopping=stopping_pods(workers, [kind.kind for kind in kinds], pairs),
         unchecked=tuple(unchecked),
         rollouts=rollouts_of(revisions, models),
         setbacks=setbacks_of(revisions),

@@ -160,13 +160,14 @@ def _datasets(snapshot: Snapshot) -> Iterator[Finding]:
             advice = "Put the samples there, or correct url and nodeName of the Dataset."
         elif dataset.ready.reason == NOT_SENT:
             title = f"Node {dataset.node} does not get all Datasets in {dataset.namespace}"
-            advice = "Their samples are not counted. The manager sends them when the ledger can record them."
+            advice = "Their samples are not counted. The manager sends them as soon as the cause is removed."
         else:
             continue
         command = ("kubectl", "describe", "dataset", dataset.name, "-n", dataset.namespace)
         jobs = tuple(job for job in dataset.jobs if job in active)
         ready = dataset.ready
-        yield Finding(title, title, ready.message, advice, command, ready.since, jobs=jobs, namespace=dataset.namespace)
+        id_ = f"{title}: {ready.message}"
+        yield Finding(id_, title, ready.message, advice, command, ready.since, jobs=jobs, namespace=dataset.namespace)
 
 
 def _nodes(snapshot: Snapshot, now: float) -> Iterator[Finding]:

@@ -31,6 +31,7 @@ from pysedna.sedna.status.observe import (
     node_of,
     small_node,
     stopping_pods,
+    with_missing_samples,
 )
 from pysedna.sedna.status.samples import INTERVAL, Samples
 from pysedna.sedna.status.sites import rollouts_of, setbacks_of
@@ -102,11 +103,12 @@ class ManagerView:
             jobs = self._with_edits(self._jobs(pairs, now, may_ask=api.ok), pairs, may_ask=api.ok)
             kinds = [controller.kind[1] for controller in self._manager.controllers()]
             revisions, models = self._records() if api.synced else ([], [])
+            datasets = self._datasets(jobs) if api.synced else ()
             return Snapshot(
                 cluster=urlsplit(self._manager.client.server).hostname or "",
                 api=api,
                 leader=leader,
-                jobs=jobs,
+                jobs=with_missing_samples(jobs, datasets),
                 nodes=tuple(
                     sorted((node_of(node, links.get(node.name)) for node in nodes), key=lambda node: node.name)
                 ),
@@ -118,8 +120,8 @@ class ManagerView:
                     for controller in self._manager.controllers()
                 ),
                 manager=ThisManager(self._manager.identity, version("pysedna")),
-                datasets=self._datasets(jobs) if api.synced else (),
-                stopping=stopping_pods(cached_pods(self._manager), kinds) if api.synced else (),
+                datasets=datasets,
+                stopping=stopping_pods(cached_pods(self._manager), kinds, pairs) if api.synced else (),
                 rollouts=rollouts_of(revisions, models),
                 setbacks=setbacks_of(revisions),
             )

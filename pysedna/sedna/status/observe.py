@@ -5,7 +5,7 @@ in URLs are removed from messages. Messages are also truncated to `LIMIT` charac
 """
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -33,9 +33,10 @@ from pysedna.sedna.jobs.children.pod_state import (
     pod_state,
     restarts,
 )
-from pysedna.sedna.jobs.children.problems import AWAITING_COORDINATOR, EVICTED, SCALED_TO_ZERO
+from pysedna.sedna.jobs.children.problems import AWAITING_COORDINATOR, CHECKING_MODEL, EVICTED, SCALED_TO_ZERO
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.lifecycle import WAITS
+from pysedna.sedna.jobs.learning.trigger import needed_samples
 from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.jobs.reconcile.conditions import SUSPENDED
 from pysedna.sedna.jobs.reconcile.crashes import repeated_crash
@@ -152,7 +153,8 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
         conditions=(*(each for each in summary.values() if each.type == CRASHING or is_note(each)), *conditions),
         workers=workers,
         disconnected=disconnected_nodes(obj),
-        datasets=_dataset_names(obj.get("spec") or {}),
+        datasets=tuple(dict.fromkeys(_references(obj.get("spec"), "dataset"))),
+        models=tuple(dict.fromkeys(_references(obj.get("spec"), "model"))),
         round=round,
         edited=edit_time(obj) if has_new_spec(obj) else "",
         deleted=str(obj.deletion_timestamp or ""),
@@ -167,15 +169,17 @@ def is_note(condition: Condition) -> bool:
     return condition.type == FIELDS_IGNORED or condition.reason == AWAITING_COORDINATOR
 
 
-def _dataset_names(spec: Mapping[str, Any]) -> tuple[str, ...]:
-    """Return the names of the Datasets that a spec refers to.
-
-    The type of each field is checked, because a custom job kind might use the same field names with other types.
-    """
-    workers = spec.get("trainingWorkers")
-    parts = (spec, *(workers if isinstance(workers, Sequence) else ()))
-    references = (part.get("dataset") for part in parts if isinstance(part, Mapping))
-    return tuple(str(each["name"]) for each in references if isinstance(each, Mapping) and each.get("name"))
+def _references(part: object, kind: str) -> Iterator[str]:
+    """Yield the names in the fields of a spec that end in `kind`, as `model` and `initialModel` do."""
+    if isinstance(part, Mapping):
+        for field, value in part.items():
+            if field.lower().endswith(kind) and isinstance(value, Mapping) and value.get("name"):
+                yield str(value["name"])
+            elif field != "template":
+                yield from _references(value, kind)
+    elif isinstance(part, Sequence) and not isinstance(part, str):
+        for item in part:
+            yield from _references(item, kind)
 
 
 def has_new_spec(job: Object) -> bool:
@@ -193,8 +197,15 @@ def edit_time(obj: Object) -> str:
     return max((entry.get("time") or "" for entry in entries if "f:spec" in (entry.get("fieldsV1") or ())), default="")
 
 
-def stopping_pods(pods: Iterable[Object], kinds: Iterable[str]) -> tuple[StoppingPod, ...]:
+def stopping_pods(pods: Iterable[Object], kinds: Iterable[str], pairs: Pairs) -> tuple[StoppingPod, ...]:
     """Return the terminating worker pods of the given job kinds, sorted by the end of their grace period."""
+    with_job = {
+        pod.uid
+        for job, named in pairs
+        for pod in named
+        if pod.deletion_timestamp is not None
+        if _belongs_to(pod, job) or str(pod.creation_timestamp) > str(job.creation_timestamp)
+    }
     kind_by_label = {labels.name_label(kind): kind for kind in kinds}
     found = [
         StoppingPod(
@@ -204,6 +215,7 @@ def stopping_pods(pods: Iterable[Object], kinds: Iterable[str]) -> tuple[Stoppin
             job=f"{kind}/{pod.namespace}/{pod.labels[label]}",
             deadline=str(pod.deletion_timestamp),
             finalizers=tuple(pod.finalizers),
+            is_leftover=pod.uid not in with_job,
         )
         for pod in pods
         if pod.deletion_timestamp is not None
@@ -234,13 +246,28 @@ def datasets_of(datasets: Iterable[Object], jobs: Iterable[Job]) -> tuple[Datase
     return tuple(rows)
 
 
+def with_missing_samples(jobs: Iterable[Job], datasets: Iterable[Dataset]) -> tuple[Job, ...]:
+    """Return the jobs, with `Round.samples` for each job whose next training waits for more samples."""
+    counts = {job: dataset.samples or 0 for dataset in datasets for job in dataset.jobs}
+
+    def completed(job: Job) -> Job:
+        round = job.round
+        if round is None or round.training is None or (round.stage, round.type) != (stages.TRAIN, stages.WAITING):
+            return job
+        new = counts.get(job.id, -1) - round.training.used
+        needed = needed_samples(round.training.trigger.condition, round.training.share)
+        return replace(job, round=replace(round, samples=(new, needed))) if needed and 0 <= new < needed else job
+
+    return tuple(map(completed, jobs))
+
+
 def node_of(obj: Object, link: Link | None = None) -> Node:
     """Return the `Node` for an API object. `link` is the connection of the node's local controller to the manager."""
     ready = _find(obj, "Ready") or {}
     since = str(ready.get("lastTransitionTime") or obj.creation_timestamp or "")
     is_ready = ready.get("status") == "True"
     message = "" if is_ready else clean(ready.get("message"))
-    return Node(obj.name, EDGE in obj.labels or link is not None, is_ready, since, message, link)
+    return Node(obj.name, EDGE in obj.labels, is_ready, since, message, link)
 
 
 def small_node(obj: Object) -> Object:
@@ -348,7 +375,7 @@ def _stage(last: Mapping[str, Any], workers: Sequence[WorkerPod]) -> tuple[State
     A job whose inference worker serves is running, whatever the job is waiting for.
     """
     condition = _condition(last)
-    known = {"", "WorkersStarting", "WaitingForResult", *WAITS, *(worker.reason for worker in workers)}
+    known = {"", "WorkersStarting", "WaitingForResult", CHECKING_MODEL, *WAITS, *(worker.reason for worker in workers)}
     serves = any((worker.type, worker.state) == (INFERENCE, "running") for worker in workers)
     if last["type"] != stages.FAILED and condition.reason not in known:
         return "running" if serves else "starting", replace(condition, type="Pending")

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from informers.objects import rfc3339, unix_time
 from pysedna.sedna.api import KINDS
 from pysedna.sedna.edge import stages
-from pysedna.sedna.jobs.children.problems import DOWNLOADING, NORMAL
+from pysedna.sedna.jobs.children.problems import CHECKING_MODEL, DOWNLOADING, NORMAL
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.edge_controller import HOT_UPDATE_SECONDS
 from pysedna.sedna.jobs.learning.trigger import earliest_start, is_met, training_samples
@@ -111,12 +111,12 @@ def _for_pod_to_stop(pod: StoppingPod, nodes: Mapping[str, Node], jobs: Containe
     advice = "Check the controllers that these finalizers belong to."
     if not pod.finalizers:
         title = f"Deleted pods do not stop on node {pod.node}"
-        gone = "" if pod.job in jobs else ", whose job has been deleted,"
-        message = f"Pod {pod.name} in {pod.namespace}{gone} is past its grace period."
+        gone = ", which belongs to an earlier job of that name," if pod.job in jobs else ", whose job has been deleted,"
+        message = f"Pod {pod.name} in {pod.namespace}{gone if pod.is_leftover else ''} is past its grace period."
         message += " Its containers may still run."
         advice = f"Force the deletion only if the node is gone for good. {_node_log(pod.node, pod.name, nodes)}"
         command = ("kubectl", "get", "pods", "-A", "-o", "wide", f"--field-selector=spec.nodeName={pod.node}")
-    affected = (pod.job,) if pod.job in jobs else ()
+    affected = () if pod.is_leftover else (pod.job,)
     return Wait(Finding(title, title, message, advice, command, pod.deadline, pod.node, affected), STOP)
 
 
@@ -215,6 +215,8 @@ def _for_stage(job: Job, round: Round, dataset: Dataset | None, stopped: str) ->
     if round.type == stages.WAITING:
         node = dataset.node if dataset is not None else ""
         title, advice = f"The {stage} of {job.name} does not start", _local_log(node)
+    elif any(condition.reason == CHECKING_MODEL for condition in job.conditions):
+        limit, message, advice = SLOW, job.message, "Look at that pod. It reads both files on the node of the Dataset."
     elif round.type == stages.FAILED:
         limit = SLOW
     elif round.type in stages.AT_WORK and round.stage == stages.DEPLOY:

@@ -58,7 +58,8 @@ class WorkerPod(_Value, frozen=True):
 class StoppingPod(_Value, frozen=True):
     """A worker pod that is terminating.
 
-    `job` is the id of the pod's job, which may no longer exist. `deadline` is the end of the pod's grace period.
+    `job` is the id of the pod's job. If `is_leftover`, that job is gone, and another job may have its id. `deadline` is
+    the end of the pod's grace period.
     """
 
     namespace: str
@@ -67,6 +68,7 @@ class StoppingPod(_Value, frozen=True):
     job: str
     deadline: str
     finalizers: tuple[str, ...] = ()
+    is_leftover: bool = False
 
 
 class Training(_Value, frozen=True):
@@ -95,6 +97,7 @@ class Round(_Value, frozen=True):
     :param failures: how often this round has failed.
     :param failure: the condition of the most recent failure.
     :param poll_period: the seconds between a running inference worker's checks for a new model (a hot update).
+    :param samples: how many new samples the Dataset has and how many the training needs, while it has too few.
     """
 
     stage: str
@@ -104,6 +107,7 @@ class Round(_Value, frozen=True):
     failures: int = 0
     failure: Condition | None = None
     poll_period: int = 0
+    samples: tuple[int, int] | None = None
 
 
 class Job(_Value, frozen=True):
@@ -114,6 +118,7 @@ class Job(_Value, frozen=True):
     :param downloads: the download pods that have not finished. They prepare a replacement, and are not workers.
     :param disconnected: maps each of the job's disconnected nodes to the time at which it was found disconnected.
     :param datasets: the names of the Datasets that the job uses.
+    :param models: the names of the Models that the job uses.
     :param edited: the time at which the spec was changed, if the manager has not reconciled the change yet.
     :param deleted: the job's deletionTimestamp, if the job was deleted but `finalizers` keep it from being removed.
     """
@@ -128,6 +133,7 @@ class Job(_Value, frozen=True):
     workers: tuple[WorkerPod, ...] = ()
     disconnected: Mapping[str, str] = {}
     datasets: tuple[str, ...] = ()
+    models: tuple[str, ...] = ()
     round: Round | None = None
     edited: str = ""
     deleted: str = ""
@@ -251,8 +257,8 @@ class Link(_Value, frozen=True):
 class Node(_Value, frozen=True):
     """The state of a Node.
 
-    `edge` is true for an edge node and false for a cloud node. `link` is the connection of the node's local controller,
-    or None if nothing is known about it, for example because no manager serves edge nodes.
+    `edge` says whether the node has KubeEdge's label of edge nodes. `link` is the connection of the node's local
+    controller, or None if nothing is known about it, for example because no manager serves edge nodes.
     """
 
     name: str

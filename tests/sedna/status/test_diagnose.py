@@ -13,6 +13,7 @@ from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.status.diagnose import diagnose
 from pysedna.sedna.status.observe import Warnings, job_of, node_of, small_node
 from pysedna.sedna.status.snapshot import ControllerLoad, Finding, Job, Leader, Link, Server, Snapshot, Unreadable
+from tests.sedna.jobs import make
 from tests.sedna.status.status_scenes import FL, IL, JI, NOW, ago, condition, job, node, pod, running, waiting
 
 SERVER = Server(True, ago(9000))
@@ -320,6 +321,19 @@ def test_blocking_findings_come_first_and_finished_jobs_last() -> None:
         "invalid cannot start",
         "failed has failed",
     ]
+
+
+def test_a_cloud_node_stays_in_the_cloud_when_its_local_controller_connects() -> None:
+    assert [node_of(node(name), Link(True, ago(5))).edge for name in ("cloud", "edge-1")] == [False, True]
+
+
+@pytest.mark.parametrize(
+    ("kind", "models", "datasets"),
+    [(FL, {"model"}, {"data-0", "data-1"}), (IL, {"little", "model"}, {"samples"}), (JI, {"little", "model"}, set())],
+)
+def test_a_job_knows_the_models_and_datasets_that_it_uses(kind: str, models: set[str], datasets: set[str]) -> None:
+    row = seen(Object.from_dict(job(kind=kind).to_dict() | {"spec": make.spec_of(kind)}))
+    assert ({*row.models}, {*row.datasets}) == (models, datasets)
 
 
 def test_a_cached_node_omits_unused_fields() -> None:

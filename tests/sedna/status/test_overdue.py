@@ -8,7 +8,7 @@ import pytest
 
 from informers import Object
 from pysedna.sedna.status.diagnose import diagnose
-from pysedna.sedna.status.observe import datasets_of, job_of, node_of, stopping_pods
+from pysedna.sedna.status.observe import datasets_of, job_of, node_of, stopping_pods, with_missing_samples
 from pysedna.sedna.status.snapshot import Finding, Server, Snapshot
 from tests.sedna.jobs import world
 from tests.sedna.jobs.kinds import JOB_KINDS
@@ -31,7 +31,7 @@ def findings(*objects: Object, now: float = NOW) -> list[Finding]:
         jobs=jobs,
         nodes=tuple(map(node_of, of("Node"))),
         datasets=datasets_of(of("Dataset"), jobs),
-        stopping=stopping_pods(of("Pod"), JOB_KINDS),
+        stopping=stopping_pods(of("Pod"), JOB_KINDS, [(obj, of("Pod")) for obj in of(*JOB_KINDS)]),
     )
     return diagnose(snapshot, now)
 
@@ -235,6 +235,33 @@ def test_a_training_is_due_in_the_first_window_with_enough_samples(timer: str, c
 def test_the_log_of_the_node_is_named_for_a_pod_that_does_not_start(name: str, unit: str) -> None:
     (found,) = findings(TRAINS, changed(creating(200), {"nodeName": name}), node(name))
     assert found.advice.endswith(f"on {name}: journalctl -u {unit} -g defects-train-0")
+
+
+def test_a_pod_of_a_deleted_job_is_no_problem_of_the_next_job_of_that_name() -> None:
+    successor = changed(learns(), uid="uid-2", creationTimestamp=ago(100))
+    (found,) = findings(successor, data(100), changed(pod(kind=IL), deletionTimestamp=ago(90)))
+    assert (found.jobs, "belongs to an earlier job" in found.message) == ((), True)
+
+
+@pytest.mark.parametrize(
+    ("learner", "counted", "samples"),
+    [
+        (learns(), 112, (12, 64)),
+        (learns(trigger=">= 50", share=1.0), 100, (0, 50)),
+        (learns(trigger="= 40"), 149, (49, 50)),
+        (learns(), 164, None),
+        (learns(share=0), 112, None),
+        (learns(trigger="< 5"), 150, None),
+        (learns(), 50, None),
+        (learns("Train/Running"), 112, None),
+    ],
+)
+def test_a_job_that_waits_for_samples_knows_how_many_it_has_and_needs(
+    learner: Object, counted: int, samples: Any
+) -> None:
+    jobs = [job_of(learner, [], {}, NOW)]
+    (row,) = with_missing_samples(jobs, datasets_of([data(counted)], jobs))
+    assert row.round.samples == samples
 
 
 def test_an_unfamiliar_reason_of_a_waiting_container_is_passed_on() -> None:

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from informers import InformerStopped
 from informers.objects import rfc3339
 from pysedna.sedna.status import web
-from pysedna.sedna.status.snapshot import Condition, Event, Job, Snapshot
+from pysedna.sedna.status.snapshot import Condition, Event, Job, Round, Snapshot, WorkerPod
 from tests.sedna.status import snapshots
 from tests.sedna.status.fleets import Fleet
 from tests.support.browser import Browser
@@ -233,6 +233,56 @@ def test_enter_opens_the_job_whose_name_was_typed(page: Page) -> None:
     page.search("yard/cam-2")
     page.browser.press("Enter")
     assert page.browser.run("openJob") == f"{snapshots.JI}/yard/cam-2"
+
+
+@pytest.mark.parametrize("words", ["scan-reid-0", "pod/scan-reid-0"])
+def test_enter_opens_the_job_of_the_pod_whose_name_was_typed(page: Page, words: str) -> None:
+    def scan(name: str) -> Job:
+        worker = WorkerPod("worker", f"{name}-reid-0", "edge-1", "running", rfc3339(time.time()))
+        return job_with(f"ns/{name}", "Running", state="running", workers=(worker,))
+
+    page.open(calm_with(scan("door-scan"), scan("scan")))
+    page.search(words)
+    page.browser.press("Enter")
+    assert page.texts("#job h2") == ["scan"]
+
+
+@pytest.mark.parametrize("words", ["yolo", "model/yolo", "photos", "ns/photos"])
+def test_a_model_or_dataset_leads_to_the_jobs_that_use_it(page: Page, words: str) -> None:
+    page.open(calm_with(job_with("ns/a", "Running", state="running", models=("yolo",), datasets=("photos",))))
+    page.search(words)
+    assert page.texts("#list .name") == ["a"]
+
+
+def open_job(page: Page, key: str) -> None:
+    page.browser.run(f"location.hash = 'job={snapshots.JI}/{key}'; readAddress()")
+
+
+def test_a_job_that_covers_the_page_says_that_the_manager_does_not_respond(page: Page) -> None:
+    page.open(calm_with(replace(job_with("ns/a", "Running", state="running"), message="all is well")), width=375)
+    open_job(page, "ns/a")
+    page.server.stop()
+    page.refresh()
+    assert page.texts("#job > p")[1].startswith("The manager does not respond")
+    page.browser.problems.clear()  # the browser reports the failed request
+
+
+def test_a_job_is_not_called_gone_while_the_manager_starts(page: Page) -> None:
+    calm = calm_with(replace(job_with("ns/a", "Running", state="running"), message="all is well"))
+    page.open(replace(calm, jobs=(), api=replace(calm.api, synced=False)))
+    open_job(page, "ns/a")
+    assert page.texts("#job > p")[1] == "The manager is starting."
+    page.snapshot = calm
+    page.refresh()
+    assert page.texts("#job > p")[1] == "all is well"
+
+
+def test_a_job_that_waits_for_samples_says_how_many_it_has_and_needs(page: Page) -> None:
+    round = Round("Train", "Waiting", rfc3339(time.time()), samples=(12, 64))
+    page.open(calm_with(job_with("ns/a", "Waiting", state="running", round=round, datasets=("photos",))))
+    assert "has 12 of 64 samples" in page.texts("#list time")
+    open_job(page, "ns/a")
+    assert "Dataset photos has 12 new samples, and the next training needs 64" in page.texts("#job > p")[1]
 
 
 @pytest.mark.parametrize(("namespace", "titles"), [("ns", ["The rollout of Model net in ns is paused"]), ("other", [])])

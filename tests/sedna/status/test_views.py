@@ -106,7 +106,7 @@ def test_the_page_and_the_command_name_the_same_cause_until_it_is_gone(
     told = eventually(lambda: titles(found := state()) == [LACKING] and found["nodes"] and found["events"] and found)
     assert [(node["name"], node["edge"], bool(node["link"])) for node in told["nodes"]] == [
         ("cloud", False, False),
-        ("edge", True, True),
+        ("edge", False, True),
     ]
     assert told["events"][0]["job"] == "FederatedLearningJob/default/defects"
     assert told["leader"]["name"] == "gm"

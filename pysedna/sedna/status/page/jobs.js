@@ -75,7 +75,8 @@ function fillDetailed(node, job) {
     text(part.lastChild, worker.node || "no node");
   });
   // The conditions of a job do not know every problem, such as a node that is not ready.
-  if (job.state !== "attention") setSince(time, job.since, ...SINCE[job.state]);
+  if (job.state === "running" && job.round?.samples) text(setSince(time, ""), `has ${job.round.samples.join(" of ")} samples`);
+  else if (job.state !== "attention") setSince(time, job.since, ...SINCE[job.state]);
   else if (job.reason) setSince(time, job.since, `${job.reason} for `);
   else setSince(time, job.problems[0].since, "for ");
 }

@@ -67,7 +67,9 @@ function showJob() {
   if (panel.dataset.shown !== openJob) makePanel(panel, job);
   const [, , where, summary, wrong, , workers, , conditions, , events] = panel.children;
   if (job) setSince(where.lastChild, job.created, ", created ", " ago");
-  text(summary, !job ? "This job does not exist any more." : job.problems.length ? "" : job.message);
+  const isOutdated = !!failing || !state.api.ok || (!state.api.synced && !job); // on a phone, the job covers the notice
+  text(summary, isOutdated ? `${verdict()[1]}.${job ? " This is what was last known about the job." : ""}` : summaryOf(job));
+  className(summary, isOutdated ? "notice" : "");
   sync(wrong, job?.problems ?? [], (problem) => problem.id, () => element("li", "problem", sign("attention"), element("div", "", element("b"), element("p", "dim"), element("p"), element("div"))), (node, problem) => {
     const [title, message, advice, commands] = node.lastChild.children;
     text(title, problem.title), text(message, problem.message), text(advice, problem.advice);
@@ -84,6 +86,12 @@ function showJob() {
     text(node.lastChild, [condition.reason, condition.message].filter(Boolean).join(": "));
   });
   showEvents(events, state.events.filter((event) => event.job === openJob), false);
+}
+function summaryOf(job) {
+  if (!job) return "This job does not exist any more.";
+  if (!job.round?.samples) return job.problems.length ? "" : job.message;
+  const [has, needs] = job.round.samples;
+  return `Waiting for samples: Dataset ${job.datasets[0]} has ${count(has, "new sample")}, and the next training needs ${needs}.`;
 }
 function makePanel(panel, job) {
   const [kind, namespace = "", name = ""] = job ? [job.kind, job.namespace, job.name] : openJob.split("/"), one = kind.toLowerCase();

@@ -8,7 +8,7 @@ const isIn = (job, name) => name === (job.problems.length ? "attention" : job.st
 const collator = new Intl.Collator(undefined, { numeric: true });
 
 let state = null; // as the manager sent it
-let jobs = []; // sorted; each with its `problems`, the `nodes` of its workers, and `words` to search in
+let jobs = []; // sorted; each with its `problems`, the `nodes` of its workers, and `words` to search in, and the `names` that select it exactly
 let jobById = new Map();
 let answered = 0; // when the manager last answered
 let failing = ""; // why it does not answer now
@@ -26,9 +26,12 @@ function take(next) {
   jobs = next.jobs.map((job) => {
     const workers = job.workers.map((worker) => (gone.has(worker.node) && !hasEnded(worker) ? { ...worker, state: "lost", reason: "unknown" } : worker));
     const nodes = [...new Set(workers.map((worker) => worker.node))], id = `${job.kind}/${job.namespace}/${job.name}`;
-    const pods = [...workers, ...job.downloads].flatMap((worker) => [worker.pod, worker.role, worker.node]);
-    const words = [id, `${job.kind}/${job.name}`, kindName(job.kind), job.reason, ...pods];
-    return { ...job, id, workers, nodes, words, problems: [] };
+    const pods = [...workers, ...job.downloads];
+    const spellings = (kind) => (name) => [name, `${job.namespace}/${name}`, `${kind}/${name}`];
+    const names = [id, ...spellings(job.kind)(job.name), ...pods.map((worker) => worker.pod).flatMap(spellings("pod"))];
+    const inputs = [...job.models.flatMap(spellings("model")), ...job.datasets.flatMap(spellings("dataset"))];
+    const words = [...names, ...inputs, kindName(job.kind), job.reason, ...pods.flatMap((worker) => [worker.role, worker.node])];
+    return { ...job, id, workers, nodes, names, words, problems: [] };
   });
   jobs.sort((a, b) => collator.compare(a.namespace, b.namespace) || collator.compare(a.name, b.name));
   jobById = new Map(jobs.map((job) => [job.id, job]));
@@ -52,7 +55,7 @@ function matches(...texts) {
 }
 const isChosen = (job) => (!search.kind || job.kind === search.kind) && (!search.namespace || job.namespace === search.namespace) &&
   (!search.node || job.nodes.includes(search.node));
-const isExact = (job) => [job.name, `${job.namespace}/${job.name}`, `${job.kind}/${job.name}`, job.id].some((name) => searchWords().includes(name.toLowerCase()));
+const isExact = (job) => searchWords().some((word) => job.names.some((name) => name.toLowerCase() === word));
 const found = () => jobs.filter((job) => isChosen(job) && matches(...job.words));
 
 /* A link that opens a job. It depends only on the id, so it never has to be updated. */
