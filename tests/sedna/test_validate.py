@@ -50,6 +50,7 @@ kind: ReidJob
 metadata: {name: a}
 spec: {template: {spec: {restartPolicy: Always, containers: [{name: c, image: i}]}}}
 """
+IMAGE = "apiVersion: sedna.io/v1alpha1\nkind: Model\nmetadata: {name: net}\nspec: {url: 'oci://a.io/Net:1', format: pb}"
 DATASET = """\
 apiVersion: sedna.io/v1alpha1
 kind: Dataset
@@ -113,6 +114,7 @@ def found(text: str) -> list[tuple[int, str]]:
         (JOB, DATASET.replace("edge-1", "$NODE"), 4, 'spec.nodeName: Invalid value: "$NODE"'),
         (JOB, DATASET.replace("/data", "/home"), 4, "spec.url: host path '/home/index.txt' is in the system"),
         (JOB, DATASET.replace("/data/", "hf://"), 4, "spec.url: invalid URL 'hf://index.txt': expected hf://"),
+        (JOB, IMAGE, 4, "spec.url: invalid URL 'oci://a.io/Net:1': expected oci://"),
         (JOB, SERVICE, 5, "restartPolicy of a-reid-0: must be OnFailure or Never"),
         (JOB, "apiVersion: apps/v2\nkind: Deployment", 2, "Kubernetes has no Deployment in apps/v2"),
         (JOB, "apiVersion: a.b/c/d\nkind: Pod", 2, "Kubernetes has no Pod in a.b/c/d"),

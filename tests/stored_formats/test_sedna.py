@@ -188,6 +188,19 @@ def test_the_deployment_that_an_earlier_manager_has_recorded_is_repaired_before_
     assert copy.read_bytes() == node_files.TRAINED
 
 
+def test_a_file_that_a_user_has_put_in_the_place_of_an_earlier_deployment_is_left_alone(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    scene = LearningScene(monkeypatch.setattr)
+    scene.cluster = world.Cluster(objects=sample("deployed-original"))
+    scene.manager = world.HandManager(scene.cluster, [incremental_learning.setup], recorder=scene.recorder)
+    scene.disk, copy = tmp_path, node_files.deploy(tmp_path, "/output/train/1/model.pb", "/models/deployed.pb")
+    copy.write_bytes(node_files.OLD)
+    scene.restart_manager()
+    scene.until(lambda: "a-inference-0" in scene.pods(), 60)
+    assert (copy.read_bytes(), scene.state()) == (node_files.OLD, "Train/Waiting")
+
+
 def test_a_deployment_that_an_earlier_manager_has_left_unconfirmed_is_checked(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

@@ -5,6 +5,7 @@ the API server, the scheduler or the kubelet. The module `rejections` searches t
 several jobs.
 """
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
@@ -141,7 +142,8 @@ def _worker(job: Job, worker: WorkerPod, nodes: Mapping[str, Node], now: float) 
 
 def _worker_problems(job: Job, worker: WorkerPod) -> Iterator[Finding]:
     if worker.reason in ("ImagePullBackOff", "ErrImagePull") and worker.image:
-        title = f"Image {worker.image} cannot be pulled"
+        quoted = re.search(r'image "([^"]+)"', worker.message)  # it may be the image of a volume
+        title = f"Image {quoted[1] if quoted and worker.image not in quoted[1] else worker.image} cannot be pulled"
         command = ("kubectl", "describe", "pod", worker.pod, "-n", job.namespace)
         yield Finding(title, title, worker.message, _CHECK_IMAGE, command, worker.since, worker.node, (job.id,))
         return
@@ -157,9 +159,10 @@ def _worker_problems(job: Job, worker: WorkerPod) -> Iterator[Finding]:
 def lost_node(node: Node, job: Job | None = None) -> Finding:
     """Return the finding for a node that is not ready. If `job` is given, the finding lists it as affected."""
     title = f"Node {node.name} is not ready"
-    advice = "Check its power, its network and its kubelet"
-    advice += " (EdgeCore). Workers there may still be running. If the node will not return, remove its workers from"
-    advice += " their jobs, and delete the Node."
+    advice = (
+        f"Check its power, its network and its kubelet{' (EdgeCore)' if node.edge else ''}. Workers there may still be "
+        "running. If the node will not return, remove its workers from their jobs, and delete the Node."
+    )
     command = ("kubectl", "describe", "node", node.name)
     return Finding(title, title, node.message, advice, command, node.since, node.name, (job.id,) if job else ())
 

@@ -4,6 +4,7 @@ Time is that of the manager's clock. Everything happens in steps, so a test can 
 """
 
 import base64
+import resource
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -52,6 +53,7 @@ class LearningScene:
         self.trained: dict[str, Any] = {}
         self.lingering: set[str] = set()
         self.disk: Path | None = None
+        self.largest_file = resource.RLIM_INFINITY  # for which the disk has room
         self._reported: set[str] = set()
         self._unsent: dict[str, list[Report]] = {}
         self._looked = 0.0
@@ -189,7 +191,12 @@ class LearningScene:
         }
         new = {name: pod for name, pod in checks.items() if "initContainerStatuses" not in pod["status"]}
         for name, pod in new.items():
-            self.cluster.patch(world.POD, name, {"status": node_files.run_check(pod, self.disk)}, subresource="status")
+            self.cluster.patch(
+                world.POD,
+                name,
+                {"status": node_files.run_check(pod, self.disk, self.largest_file)},
+                subresource="status",
+            )
         return self.cluster.run_kubelets(only=lambda name: name not in checks) or bool(new)
 
     def _talk(self, node: str) -> float:

@@ -11,8 +11,11 @@ from pysedna.sedna.jobs.reconcile.crashes import repeated_crash
 NOW, MINUTE = 2e9, 60.0
 
 
-def pod(lasted: float, runs_for: float, *, restarts: int = 3, reason: str = "OOMKilled", rebooted: bool = False) -> Any:
-    """Return a pod whose container has failed after `lasted` minutes, and has since run for `runs_for` minutes."""
+def pod(lasted: float, runs_for: float, *, restarts: int = 3, reason: str = "OOMKilled", booted: float = 1e6) -> Any:
+    """Return a pod whose container has failed after `lasted` minutes, and has since run for `runs_for` minutes.
+
+    Its node was started `booted` minutes ago.
+    """
     started = NOW - runs_for * MINUTE
     ended = {"startedAt": rfc3339(started - 20 - lasted * MINUTE), "finishedAt": rfc3339(started - 20)}
     container = {
@@ -21,7 +24,7 @@ def pod(lasted: float, runs_for: float, *, restarts: int = 3, reason: str = "OOM
         "state": {"running": {"startedAt": rfc3339(started)}},
         "lastState": {"terminated": {**ended, "exitCode": 137, "reason": reason}},
     }
-    set_up = rfc3339(started - 1 if rebooted else NOW - 1e7)
+    set_up = rfc3339(NOW - booted * MINUTE)
     conditions = [{"type": "PodReadyToStartContainers", "status": "True", "lastTransitionTime": set_up}]
     status = {"phase": "Running", "containerStatuses": [container], "conditions": conditions}
     return Object.from_dict({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "status": status})
@@ -38,7 +41,9 @@ def pod(lasted: float, runs_for: float, *, restarts: int = 3, reason: str = "OOM
         pytest.param(pod(10_000, 121), False, id="a weekly failure is forgotten after two hours"),
         pytest.param(pod(15, 1, restarts=1), False, id="one failure"),
         pytest.param(pod(15, 1, reason="Unknown"), False, id="a power cut"),
-        pytest.param(pod(15, 1, reason="Error", rebooted=True), False, id="an orderly reboot"),
+        pytest.param(pod(15, 1, reason="Error", booted=1.1), False, id="an orderly reboot"),
+        pytest.param(pod(10_000, 1, booted=10_002), False, id="the first failure since a reboot"),
+        pytest.param(pod(15, 1, booted=32), True, id="the second failure since a reboot"),
     ],
 )
 def test_a_repeated_failure_of_the_worker_itself_counts_until_the_worker_is_stable(

@@ -1,6 +1,5 @@
 """A deployment completes only when the file of the Model is the trained model. Otherwise the old worker stays."""
 
-import os
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -77,23 +76,44 @@ def test_each_deployment_repairs_the_file_before_it_replaces_the_worker(
         scene.samples(10)
 
 
-def newer_original(node: Path) -> None:
-    copy = write(node, COPY, TRAINED)
-    os.utime(write(node, FIRST, TRAINED[:5]), (0, copy.stat().st_mtime + 60))
+@pytest.mark.parametrize("left", [OLD, TRAINED[:5], None], ids=["not copied", "half copied", "no copy"])
+def test_a_copy_that_the_local_controller_has_not_finished_is_completed(
+    scene: LearningScene, tmp_path: Path, left: bytes | None
+) -> None:
+    evaluate(scene)
+    copy = deploy(tmp_path, FIRST, COPY)
+    copy.unlink() if left is None else copy.write_bytes(left)
+    finish_round(scene)
+    assert copy.read_bytes() == TRAINED
+
+
+def test_on_a_full_disk_the_job_says_so_and_starts_no_worker_until_the_copy_fits(
+    scene: LearningScene, tmp_path: Path
+) -> None:
+    old, scene.largest_file = evaluate(scene), 5
+    write(tmp_path, FIRST, TRAINED)
+    copy = write(tmp_path, COPY, TRAINED[:5])
+    scene.until(lambda: scene.reason() == "ModelDamaged")
+    scene.pass_time(600)
+    assert (scene.state(), worker(scene), has_metrics(scene)) == ("Deploy/Ready", old, False)
+    scene.cluster.delete(world.POD, INFERENCE, grace=0)
+    scene.pass_time(30)
+    assert worker(scene) == ""
+    scene.largest_file = 100
+    [check] = filter(is_check, scene.pods())
+    scene.cluster.patch(world.POD, check, {"status": {"initContainerStatuses": None}}, subresource="status")  # a retry
+    finish_round(scene)
+    assert (copy.read_bytes(), has_metrics(scene), bool(worker(scene))) == (TRAINED, True, True)
 
 
 @pytest.mark.parametrize(
     ("prepare", "said"),
     [
         (lambda node: (write(node, f"{FIRST}/saved_model.pb", TRAINED), write(node, COPY, OLD)), "a directory"),
-        (lambda node: (write(node, FIRST, TRAINED), write(node, COPY, OLD)), "the disk may be full"),
-        (lambda node: (write(node, FIRST, TRAINED), write(node, COPY, TRAINED[:5])), "the disk may be full"),
-        (lambda node: write(node, FIRST, TRAINED), f"No such file or directory: {COPY}"),
         (lambda node: write(node, COPY, DAMAGED), f"No such file or directory: {FIRST}"),
         (lambda node: (write(node, FIRST, b""), write(node, COPY, OLD)), "the trained file is empty"),
-        (newer_original, "newer than its copy"),
     ],
-    ids=["a directory", "not copied", "half copied", "no copy", "no original", "empty", "being written again"],
+    ids=["a directory", "no original", "empty"],
 )
 def test_a_model_that_was_not_copied_fails_its_deployment_and_changes_nothing(
     scene: LearningScene, tmp_path: Path, prepare: Callable[[Path], object], said: str

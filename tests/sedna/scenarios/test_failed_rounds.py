@@ -5,7 +5,6 @@ import time
 import pytest
 
 from informers import ObjectKey
-from pysedna.sedna.edge.learning import HOT_UPDATE_DIRECTORY
 from pysedna.sedna.jobs.learning.edge_controller import CHECK_SECONDS, RESULT_SECONDS
 from tests.sedna.scenarios.edge_site import LearningJob, Site
 
@@ -87,15 +86,15 @@ def test_a_result_counts_after_a_long_outage(real: Site) -> None:
     job.reach("Eval/Running")
 
 
-def test_the_second_hot_update_reaches_inference_on_another_node(real: Site) -> None:
-    job, node = LearningJob(real, hot=True, inference="edge-1"), real.node("edge-1")
-    folder = f"{HOT_UPDATE_DIRECTORY}/{job.key.namespace}/{job.key.kind}/{job.key.name}"
-    node.write(f"{folder}/model.pb", "")
-    node.write(f"{folder}/mounted", "")
+def test_with_files_on_the_node_each_deployment_replaces_a_worker_that_asks_for_hot_updates(real: Site) -> None:
+    def workers() -> set[str]:
+        return {
+            pod["metadata"]["uid"] for pod in real.pods("-inference-") if "-download-" not in pod["metadata"]["name"]
+        }
+
+    job = LearningJob(real, hot=True)
     for number in (1, 2):
-        model = f"model of round {number}"
-        node.write(f"/output/train/{number}/model.pb", model)  # as on a shared file system
+        old = real.until(workers, "the inference worker runs")
         complete_round(job)
-        real.until(lambda model=model: node.path(f"{folder}/model.pb").read_text() == model, model)
-        node.report(job.key, "deploy", "completed")
-    assert node.path(f"{folder}/mounted").exists()
+        real.until(lambda old=old: workers() - old, "the inference worker is replaced")
+        assert job.node.path("/models/deployed/model.pb").read_text() == f"model of round {number}"

@@ -323,6 +323,12 @@ def test_blocking_findings_come_first_and_finished_jobs_last() -> None:
     ]
 
 
+@pytest.mark.parametrize(("pulled", "named"), [("docker.io/library/fed:2", "fed:2"), ("a.io/model:3", "a.io/model:3")])
+def test_a_failed_pull_names_the_image_of_the_container_or_of_the_volume(pulled: str, named: str) -> None:
+    stuck = pod("defects-train-0", waiting("ImagePullBackOff", f'Back-off pulling image "{pulled}"'), phase="Pending")
+    assert only(diagnose(snapshot(seen(job(), stuck)), NOW)).title == f"Image {named} cannot be pulled"
+
+
 def test_a_cloud_node_stays_in_the_cloud_when_its_local_controller_connects() -> None:
     assert [node_of(node(name), Link(True, ago(5))).edge for name in ("cloud", "edge-1")] == [False, True]
 

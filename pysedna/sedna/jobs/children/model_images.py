@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from pysedna.sedna.jobs.children.fields import mappings_in
+from pysedna.sedna.jobs.children.fields import mapping_at, mappings_in
 from pysedna.sedna.jobs.children.problems import NO_IMAGE_VOLUMES, Problem
 
 SYNTAX = "oci://REGISTRY/NAME:TAG or oci://REGISTRY/NAME@DIGEST, with the name in lower case"
@@ -17,8 +17,9 @@ UNSUPPORTED = Problem(
     "an oci:// Model needs image volumes, which this cluster's API server drops: use Kubernetes 1.35 or newer, or turn "
     "on the feature gate ImageVolume",
 )
+_PART = r"[a-z0-9]+([._-]+[a-z0-9]+)*"
 _URL = re.compile(
-    r"(?i:oci)://(?P<reference>([A-Za-z0-9.-]+(:\d+)?/)?[a-z0-9][a-z0-9._/-]*(:\w[\w.-]*)?(@[a-z0-9]+:[0-9a-f]{32,})?)",
+    rf"(?i:oci)://(?P<reference>([A-Za-z0-9.-]+(:\d+)?/)?{_PART}(/{_PART})*(:\w[\w.-]*)?(@sha\d+:[0-9a-f]{{64,}})?)",
     re.ASCII,
 )
 _VOLUME, _MOUNTS = "sedna-model-", "/sedna-models"
@@ -40,6 +41,11 @@ def volume_and_mount(number: int, reference: str) -> tuple[dict[str, Any], dict[
     name = f"{_VOLUME}{number}"
     mount = {"name": name, "mountPath": f"{_MOUNTS}/{number}", "readOnly": True}
     return {"name": name, "image": {"reference": reference}}, mount
+
+
+def is_unsupported_by_runtime(container_status: Mapping[str, Any]) -> bool:
+    """Return whether containerd has taken an image volume for a host path without a name, as versions before 2.1 do."""
+    return 'failed to mkdir ""' in str(mapping_at(container_status, "state", "waiting").get("message"))
 
 
 def mounts_a_model(pod_spec: Mapping[str, Any]) -> bool:

@@ -19,40 +19,46 @@ from pysedna.sedna.jobs.children.workload import Workload
 
 _NAME = "sedna-repair"
 _NODE = "/node"
-_NOT_COPIED = 3  # the exit code for a verdict. After any other failure, the kubelet runs the program again
+# The exit codes for a file of the Model that is unchanged, and for one that is neither the old nor the new model.
+NOT_COPIED, DAMAGED = 3, 4
 # The program is an argument and not a module, because a node may have an older image under the same tag.
-# It cuts a copy only if the copy begins with the original, so a file that a user has put there stays. An original that
-# is newer than its copy may be half written, and could then be the beginning of an intact model.
+# After a deployment has ended, a user may have put another file at the Model's path, and the original may be half
+# rewritten. So the program then only cuts a copy that begins with an older original.
 _PROGRAM = f"""\
-import os, signal, sys
+import os, shutil, signal, sys
 signal.signal(signal.SIGTERM, lambda number, frame: sys.exit(128 + number))  # process 1 would ignore it
+IS_DEPLOYING = "IS_DEPLOYING" in os.environ
 
-def mistake(original, copy):
-    if os.path.isdir(original) or os.path.isdir(copy):
-        return "the local controller cannot copy a directory; save the model as one file"
+def begins_with(copy, original):
     with open(original, "rb") as trained, open(copy, "rb") as deployed:
-        if any(chunk != deployed.read(len(chunk)) for chunk in iter(lambda: trained.read(1 << 20), b"")):
-            return "the files differ; the disk may be full"
-        size, is_longer = trained.tell(), bool(deployed.read(1))
-    if not size:
-        return "the trained file is empty"
-    if is_longer and os.path.getmtime(original) > os.path.getmtime(copy):
-        return "the trained file is newer than its copy"
-    if is_longer and not os.access(copy, os.W_OK):
-        return "the copy ends with bytes of the old model, and a policy keeps this pod from cutting them off as root"
-    if is_longer:
-        os.truncate(copy, size)
+        return all(chunk == deployed.read(len(chunk)) for chunk in iter(lambda: trained.read(1 << 20), b""))
 
-code = 0
+def repair(original, copy):
+    if os.path.isdir(original) or os.path.isdir(copy):
+        return {NOT_COPIED}, "the local controller cannot copy a directory; save the model as one file"
+    if not (size := os.path.getsize(original)):
+        return {NOT_COPIED}, "the trained file is empty"
+    is_whole = os.path.exists(copy) and begins_with(copy, original)
+    if is_whole and os.path.getsize(copy) == size:
+        return 0, ""
+    if not IS_DEPLOYING and (not is_whole or os.path.getmtime(original) > os.path.getmtime(copy)):
+        return {NOT_COPIED}, "one of the files has changed"
+    try:
+        os.truncate(copy, size) if is_whole else shutil.copyfile(original, copy)
+    except OSError as error:
+        return {DAMAGED}, "the copy is damaged, and user %d cannot repair it: %s" % (os.getuid(), error.strerror)
+    return 0, ""
+
+worst = 0
 for pair in zip(sys.argv[1::2], sys.argv[2::2]):
     try:
-        text = mistake(*pair)
+        code, text = repair(*pair)
     except (FileNotFoundError, NotADirectoryError, PermissionError) as error:
-        text = error.strerror + ": " + error.filename.removeprefix("{_NODE}")
-    if text:
-        code = {_NOT_COPIED}
+        code, text = {NOT_COPIED}, error.strerror + ": " + error.filename.removeprefix("{_NODE}")
+    if code:
+        worst = max(worst, code)
         print("%s was not copied to %s:" % tuple(path.removeprefix("{_NODE}") for path in pair), text)
-sys.exit(code)
+sys.exit(worst)
 """
 # The local controller runs as root, and keeps the owner of a file that it overwrites.
 _AS_ROOT = {
@@ -77,12 +83,14 @@ def check_pod(
     copies: Sequence[tuple[str, str]],
     found: ResolvedReferences,
     *,
+    is_deploying: bool,
     as_root: bool,
     requests: Requests = None,
 ) -> dict[str, Any]:
     """Return the pod that checks each pair of an original and its copy on a node.
 
     :param inference: the worker whose account, tolerations and resources the pod gets.
+    :param is_deploying: if True, the pod also completes a copy that the local controller has left unfinished.
     :param as_root: if False, the pod has the worker's user, which can normally check a file but not repair it.
     """
     files = [posixpath.normpath("/" + file.lstrip("/")) for pair in copies for file in pair]
@@ -95,6 +103,7 @@ def check_pod(
         "name": _NAME,
         "command": ["python", "-c", _PROGRAM],
         "args": [literal(_NODE + file) for file in files],
+        **({"env": [{"name": "IS_DEPLOYING", "value": "true"}]} if is_deploying else {}),
         **({"securityContext": _AS_ROOT} if as_root else {}),
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": [{"name": volume, "mountPath": _NODE + path} for path, volume in names.items()],
@@ -104,11 +113,11 @@ def check_pod(
     return pod_beside(job, inference, name, node, [check], [done], volumes, requests)
 
 
-def failure_of(pod: Object) -> str:
-    """Return why the pod has found a copy unusable, or "" if it has not."""
+def finding_of(pod: Object, exit_code: int) -> str:
+    """Return what the pod has said when it last exited with this code, or "" if it has not."""
     for status in (pod.get("status") or {}).get("initContainerStatuses") or ():
         ended = mapping_at(status, "state", "terminated") or mapping_at(status, "lastState", "terminated")
-        if status.get("name") == _NAME and ended.get("exitCode") == _NOT_COPIED:
+        if status.get("name") == _NAME and ended.get("exitCode") == exit_code:
             return "; ".join(str(ended.get("message") or "the trained model was not copied").strip().splitlines())
     return ""
 

@@ -3,7 +3,10 @@
 A local controller deploys a model by copying the trained file, the *original*, to the path of a Model. If both files
 are on the node, it does not truncate the target, so the copy of a smaller model ends with bytes of the old model. It
 also reports success if the copy fails, as for a directory. So a pod on that node checks and repairs each copy (see
-`check_pod`). Two keys in the data of the condition Deploy/Ready track this:
+`check_pod`). If nothing was copied, the round fails. If a copy is damaged and cannot be repaired, as on a full disk,
+the round waits and no new worker starts, while the pod keeps trying.
+
+Two keys in the data of the condition Deploy/Ready track this:
 
 - `originals` lists the copies that have yet to be checked. It is emptied as soon as the pod has a verdict.
 - `previous` is there until the check has passed. Meanwhile, and after a failed check, the job's worker and the Model's
@@ -23,9 +26,9 @@ from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.stages import PREVIOUS, Condition, data_of, models_of, newest, state, with_data
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.labels import spec_hash
-from pysedna.sedna.jobs.children.problems import CHECKING_MODEL, DOWNLOADING, Problem
+from pysedna.sedna.jobs.children.problems import CHECKING_MODEL, DOWNLOADING, MODEL_DAMAGED, Problem
 from pysedna.sedna.jobs.children.references import ResolvedReferences
-from pysedna.sedna.jobs.learning.check_pod import check_pod, check_pod_name, failure_of
+from pysedna.sedna.jobs.learning.check_pod import DAMAGED, NOT_COPIED, check_pod, check_pod_name, finding_of
 from pysedna.sedna.jobs.learning.checks import suits
 from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.jobs.reconcile.observed import CopyCheck, JobSnapshot
@@ -42,25 +45,30 @@ def with_check(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
         return snapshot
     inference = next(each for each in snapshot.workloads if each.worker.type == INFERENCE)
     node = dataset.spec.node_name
-    name = check_pod_name(job, [_deployment(job.conditions).get("lastTransitionTime"), copies, node])
-    build = partial(check_pod, job, name, node, inference, copies, found)
+    is_deploying = state(job.conditions) == (stages.DEPLOY, stages.READY)
+    name = check_pod_name(job, [_deployment(job.conditions).get("lastTransitionTime"), copies, node, is_deploying])
+    build = partial(check_pod, job, name, node, inference, copies, found, is_deploying=is_deploying)
     step = run_download_pod([partial(build, as_root=True), partial(build, as_root=False)], node, snapshot, dry_run)
-    is_under_way = step.wait is not None and step.wait.reason == DOWNLOADING
-    problem = step.wait and Problem(
-        CHECKING_MODEL if is_under_way else step.wait.reason,
-        f"the deployed model has yet to be checked: {step.wait.message}",
-    )
-    failure = failure_of(observed.download_pods[name]) if name in observed.download_pods else ""
+    pod = observed.download_pods.get(name)
+    failure, damage = (finding_of(pod, code) if pod else "" for code in (NOT_COPIED, DAMAGED))
+    if step.wait is None or failure:
+        problem = None
+    elif damage:
+        problem = Problem(MODEL_DAMAGED, f"{damage}; pod {name} keeps trying")
+    else:
+        reason = CHECKING_MODEL if step.wait.reason == DOWNLOADING else step.wait.reason
+        problem = Problem(reason, f"the deployed model has yet to be checked: {step.wait.message}")
     before = snapshot.replacements
     # A worker that started now could load a file that is about to be repaired.
-    waits = {inference.name} - observed.of(POD).keys() if is_under_way else set()
+    is_due = problem is not None and problem.reason in (CHECKING_MODEL, MODEL_DAMAGED)
+    waits = {inference.name} - observed.of(POD).keys() if is_due else set()
     after = replace(
         before,
         held={*before.held, *waits},
         download_pods={**before.download_pods, **({name: step.pod} if step.pod else {})},
         requeue_after=min(filter(None, (before.requeue_after, step.retry_after)), default=None),
     )
-    return replace(snapshot, replacements=after, copy_check=CopyCheck(None if failure else problem, failure))
+    return replace(snapshot, replacements=after, copy_check=CopyCheck(problem, failure))
 
 
 def recorded(snapshot: JobSnapshot, conditions: Sequence[Condition]) -> Sequence[Condition]:

@@ -51,11 +51,15 @@ def _has_succeeded(container: Mapping[str, Any]) -> bool:
 
 
 def _is_reboot(pod: Object, ended: Mapping[str, Any]) -> bool:
-    """Return whether a container has ended with its node: it has vanished, or its pod has had to be set up again."""
+    """Return whether a reboot explains the restarts of a container, in which the kubelet also counts reboots.
+
+    The container has vanished, or its pod was set up again: after its last run, or just before a long last run.
+    """
     conditions = (pod.get("status") or {}).get("conditions") or ()
     set_up = [each.get("lastTransitionTime") for each in conditions if each.get("type") == "PodReadyToStartContainers"]
-    finished = unix_time(ended.get("finishedAt"), math.inf)
-    return ended.get("reason") in VANISHED or any(unix_time(time, 0.0) > finished for time in set_up)
+    started, finished = (unix_time(ended.get(name), math.inf) for name in ("startedAt", "finishedAt"))
+    since = started - STABLE_SECONDS if finished - started >= STABLE_SECONDS else finished
+    return ended.get("reason") in VANISHED or any(unix_time(time, 0.0) > since for time in set_up)
 
 
 def _is_unstable(pod: Object, state: Mapping[str, Any], now: float, stable: float) -> bool:

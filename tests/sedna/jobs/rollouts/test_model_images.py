@@ -38,7 +38,9 @@ def test_the_reference_of_an_image_is_its_url_without_the_scheme(reference: str)
     assert reference_of(f"oci://{reference}") == reference
 
 
-@pytest.mark.parametrize("url", ["oci://", "oci:little", "oci://a.io/Little", "oci://a.io/b c", "oci://me:pw@a.io/b"])
+@pytest.mark.parametrize(
+    "url", ["oci://", "oci:little", "oci://a.io/Little", "oci://a.io/b/", "oci://a.io/b c", "oci://me:pw@a.io/b"]
+)
 def test_a_malformed_url_is_reported_and_the_old_worker_stays(url: str) -> None:
     fleet = Fleet(1)
     fleet.cluster.patch(world.MODEL, "little", {"spec": {"url": url}})
@@ -75,6 +77,19 @@ def test_an_image_that_cannot_be_pulled_replaces_no_worker() -> None:
     fleet.pass_time(100)
     assert fleet.workers() == before
     assert "ImagePullBackOff" in fleet.site(0)["message"]
+
+
+def test_a_container_runtime_without_image_volumes_is_named_and_keeps_its_worker() -> None:
+    fleet = Fleet(1)
+    fleet.cluster.offline.add("edge-0")
+    ship(fleet, "little:1")
+    fleet.until(lambda: "little:1" in map(image_of, fleet.cluster.all(world.POD)))
+    [download] = [pod["metadata"]["name"] for pod in fleet.cluster.all(world.POD) if image_of(pod)]
+    waiting = {"reason": "CreateContainerError", "message": 'failed to generate spec: failed to mkdir "": no such file'}
+    status = {"startTime": "2001-09-09T01:46:40Z", "containerStatuses": [{"name": "a", "state": {"waiting": waiting}}]}
+    fleet.cluster.patch(world.POD, download, {"status": status}, subresource="status")
+    fleet.pass_time(30)
+    assert (fleet.serving(), fleet.site(0)["reason"]) == ({0: "v1"}, "ImageVolumesUnsupported")
 
 
 def test_an_image_that_crashes_is_tried_at_one_site_which_goes_back() -> None:

@@ -21,6 +21,7 @@ from pysedna.sedna.jobs.children.downloads.resources import (
 )
 from pysedna.sedna.jobs.children.fields import mappings_in
 from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.model_images import is_unsupported_by_runtime
 from pysedna.sedna.jobs.children.names import LABEL_LIMIT
 from pysedna.sedna.jobs.children.pod_state import PodState, is_admitted, pod_problem, pod_state
 from pysedna.sedna.jobs.children.pods import annotations_for_pod
@@ -177,5 +178,7 @@ def download_pod_problem(pod: Object) -> Problem | None:
 
 
 def _has_image(status: Mapping[str, Any]) -> bool:
+    if is_unsupported_by_runtime(status):
+        return False
     state = status.get("state") or {}
     return "running" in state or "terminated" in state or (state.get("waiting") or {}).get("reason") in _CANNOT_RUN
