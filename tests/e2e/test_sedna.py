@@ -15,7 +15,7 @@ import yaml
 
 from informers.objects import exact_quantity
 from tests.e2e.agent import remove_agent
-from tests.e2e.disk import ROOT
+from tests.e2e.disk import CONTAINERD, ROOT
 from tests.e2e.hogs import RESERVED, Hogs, pod_spec
 from tests.e2e.node import Node, documented, until
 
@@ -23,6 +23,13 @@ EXAMPLE = ROOT / "examples/federated_learning"
 IMAGES = [{"name": "kubeedge/sedna-lc", "newName": "lc", "newTag": "1"}]
 STORE = {"name": "store", "hostPath": {"path": "/store", "type": "DirectoryOrCreate"}}
 STORE_MOUNT = {"name": "store", "mountPath": "/store"}
+RESTRICTED = {
+    "runAsNonRoot": True,
+    "runAsUser": 1000,
+    "seccompProfile": {"type": "RuntimeDefault"},
+    "allowPrivilegeEscalation": False,
+    "capabilities": {"drop": ["ALL"]},
+}
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -238,10 +245,44 @@ def test_a_restricted_worker_gets_a_model_from_a_hub(node: Node, hub: dict[str, 
     node.host(
         "kubectl create namespace strict; kubectl label namespace strict pod-security.kubernetes.io/enforce=restricted"
     )
-    context = {"runAsNonRoot": True, "runAsUser": 1000, "seccompProfile": {"type": "RuntimeDefault"}}
-    context |= {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
     resources = {"limits": {"memory": "128Mi"}}
-    serve_from_the_hub(node, "strict", {"containers": [{**hub, "securityContext": context, "resources": resources}]})
+    serve_from_the_hub(node, "strict", {"containers": [{**hub, "securityContext": RESTRICTED, "resources": resources}]})
+
+
+@pytest.mark.skipif(not CONTAINERD, reason="image volumes need a newer containerd in E2E_CONTAINERD")
+def test_a_restricted_worker_reads_its_model_from_an_image_and_outlasts_a_missing_and_a_broken_one(node: Node) -> None:
+    def ship(model: str) -> None:
+        metadata = {"name": "image", "namespace": "images", "annotations": {"sedna.io/min-ready-seconds": "10"}}
+        spec = {"url": f"oci://model:{model}", "format": "txt"}
+        node.apply({"apiVersion": "sedna.io/v1alpha1", "kind": "Model", "metadata": metadata, "spec": spec})
+
+    def serves(model: str) -> bool:
+        return node.host("kubectl logs --namespace images deployment/image-deployment-fe || true") == f"{model}\n"
+
+    def message() -> str:
+        return node.host("kubectl get --namespace images fe/image --output 'jsonpath={.status.message}'")
+
+    node.host("kubectl create namespace images")
+    node.host("kubectl label namespace images pod-security.kubernetes.io/enforce=restricted")
+    program = "grep -v broken $MODEL_URL/model.txt && exec catatonit -P"
+    worker = {"name": "worker", "image": "python:3.15-slim", "command": ["sh", "-c", program]}
+    worker |= {"securityContext": RESTRICTED}
+    service = {"model": {"name": "image"}, "template": {"spec": {"nodeName": "cloud", "containers": [worker]}}}
+    named = {"apiVersion": "sedna.io/v1alpha1", "metadata": {"name": "image", "namespace": "images"}}
+    ship("one")
+    node.apply({**named, "kind": "FeatureExtractionService", "spec": service})
+    node.wait("--namespace images model/image --for condition=RolledOut")
+    until(lambda: serves("one"), "the worker has read the model")
+
+    ship("missing")
+    until(lambda: "model:missing" in message(), "the status names the image that cannot be pulled")
+    assert serves("one")
+    ship("two")
+    until(lambda: serves("two"), "the worker has read the next model")
+    node.wait("--namespace images model/image --for condition=RolledOut")
+    ship("broken")
+    node.wait("--namespace images fe/image --for jsonpath={.status.reason}=RolledBack")
+    until(lambda: serves("two"), "the site has gone back")
 
 
 SITES = ("site-0", "site-1", "site-2")

@@ -55,6 +55,7 @@ put /etc/kubelet.yaml <<'END'
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 cgroupDriver: systemd
+featureGates: {ImageVolume: true}
 clusterDNS: [10.0.2.15]
 clusterDomain: cluster.local
 runtimeRequestTimeout: 10m
@@ -75,5 +76,5 @@ mount -t tmpfs run /run
 printf '%s\n' 'version = 2' 'disabled_plugins = ["io.containerd.grpc.v1.cri"]' >/run/import.toml
 containerd --config /run/import.toml --log-level error &
 until [ -S /run/containerd/containerd.sock ]; do kill -0 $! && sleep 0.1; done
-for image in /mnt/*.tar; do ctr --namespace k8s.io images import "$image" && rm "$image"; done
+for image in /mnt/*.tar; do ctr --namespace k8s.io images import --local "$image" && rm "$image"; done
 kill $! && wait
