@@ -1,4 +1,4 @@
-"""The chart of the README: the operators with and without a delay as bars, legible on light and on dark pages."""
+"""The chart of the benchmarks: the operators with and without a delay as bars, legible on light and on dark pages."""
 
 import statistics
 from pathlib import Path

@@ -69,6 +69,11 @@ class Table:
         self.rounds = {row: figures + later.rounds[row] for row, figures in self.rounds.items() if row in later.rounds}
         self.failed, self.stamp = self.failed or later.failed, f"{self.stamp}; and again {later.stamp}"
 
+    @property
+    def turns(self) -> int:
+        """The number of rounds."""
+        return max(map(len, self.rounds.values()), default=0)
+
     def values(self, row: str, column: str) -> list[float]:
         """Return a figure of each round. Empty if the row is missing."""
         return [figures[column] for figures in self.rounds.get(row, []) if column in figures]

@@ -7,17 +7,9 @@ ROOT = Path(__file__).parents[2]
 SOURCES = {
     ("an operator", "CPU time per object, ms"): "CPU per object, ms",
     ("an operator", "peak memory, MB"): "peak memory, MB",
-    ("a cache of 5,000 pods", "CPU time to fill it, s"): "fill: CPU, s",
-    ("a cache of 5,000 pods", "peak memory, MB"): "hold: peak memory, MB",
-    ("a cache of 5,000 pods", "first scan of five values per pod, ms"): "read: every pod for the first time, ms",
-    ("the leader's connection hangs for a minute", "time with two leaders, s"): "time with two leaders, s",
 }
 """For each table and row of the README, the row on the page of benchmarks."""
-COLUMNS = {
-    "pysedna, `Manager`": "pysedna",
-    "pysedna, plain cache": "pysedna",
-    "pysedna, projection": "pysedna, projection that keeps only five values",
-}
+COLUMNS = {"pysedna, `Manager`": "pysedna"}
 SPEED = (ROOT / "README.md").read_text().partition("## Speed")[2].partition("\n## Pages")[0]
 
 
@@ -45,7 +37,7 @@ def test_the_words_of_the_readme_agree_with_the_figures():
     def ratio(library, base="controller-runtime"):
         return float(MEASURED["CPU per object, ms", library]) / float(MEASURED["CPU per object, ms", base])
 
-    prose = re.sub(r"^\|.*|\]\(.*?\)", "", SPEED, flags=re.MULTILINE)
+    prose = " ".join(re.sub(r"^\|.*|\]\(.*?\)", "", SPEED, flags=re.MULTILINE).split())
     assert not re.search(r"\d", prose), "a figure belongs in a table, where it is compared"
     assert "about as much CPU time as controller-runtime" in prose
     assert 0.75 < ratio("pysedna, informers") < 1.25

@@ -14,4 +14,21 @@
 
 The output of a failed test shows the pods, the warning events and the log of the agent. The guest's journal is saved in
 a folder whose path is printed at the start of the run.
+
+The two QEMU guests have Debian 13, a kubelet, containerd, cgroup v2 and AppArmor, and need neither KVM nor a registry:
+
+    apt install buildah e2fsprogs mmdebstrap openssh-client openssl qemu-system-x86 socat
+    make test-e2e
+    make test-e2e E2E_TRIALS=20 PYTEST_ARGS="-k trials"   # check the order of OOM kills 20 times; the default is 3
+    make test-e2e E2E_NODES=50 PYTEST_ARGS="-k leaks"     # memory leaks on 50 simulated nodes; the default is 10
+    make test-e2e E2E_CONTAINERD=/opt/containerd/bin      # with containerd 2.1 or newer, also Models that are images
+
+The first run builds a disk image in `~/.cache/pysedna/e2e`. Delete that folder to get newer Debian packages. Give
+concurrent runs different values of `XDG_CACHE_HOME`. To use only one guest, pass `PYTEST_ARGS=-n0`.
+
+The guests differ from a production cluster:
+
+- Each guest is the only node of a control plane on the host. It has one emulated CPU, and enforces no NetworkPolicies.
+- Images built from conda-forge's Python and Debian's PostgreSQL replace the official images.
+- Sedna's knowledge base is not installed, and its local controller is simulated unless you set `SEDNA_LC`.
 """

@@ -12,7 +12,7 @@ from pysedna.testing import BinariesMissingError
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
 SHOW_AN_EXAMPLE = {
-    "README.md": ["pod_queue.py"],
+    "README.md": ["pages.py"],
     "docs/README.md": ["pages.py"],
     "docs/sedna/add-a-kind-of-job.md": ["batch_inference/batch_inference.py"],
 }

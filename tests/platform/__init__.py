@@ -9,7 +9,8 @@ Argo CD listens on all addresses, so everything runs in a network namespace that
   local git repository.
 - Prometheus runs without the Prometheus Operator. The module `prometheus` translates the installed PodMonitor into a
   scrape configuration, and passes on the rules of the installed PrometheusRule unchanged.
+- The CRDs of Argo CD and of the Prometheus Operator are stand-ins that accept any fields.
 
-After a run, the folder `platform0` in pytest's temporary directory has the logs of Argo CD, of Prometheus and of the
-remaining pods.
+The command installs the programs into `build/`. After a run, the folder `platform0` in pytest's temporary directory
+has the logs of Argo CD, of Prometheus and of the remaining pods.
 """

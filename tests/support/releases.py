@@ -1,6 +1,31 @@
 """Manifests that other projects publish, from the folder in the variable RELEASES. Without it, a test is skipped.
 
-The folder has files of JSON compressed with xz: `crds`, `examples`, and one with two releases per project.
+The folder has files of JSON compressed with xz. The tests of a missing file are skipped.
+
+Each `PROJECT.json.xz` is an object with the `namespace` of the installation, and the lists of manifests `old` and
+`new`. Render a chart with `helm template --include-crds --no-hooks`. These are the projects, with their repositories on
+GitHub, their two tags and their namespaces:
+
+- `boutique`: GoogleCloudPlatform/microservices-demo, v0.8.0 and v0.10.6, in `boutique`;
+  `release/kubernetes-manifests.yaml`.
+- `cert-manager`: cert-manager/cert-manager, v1.15.0 and v1.21.1, in `cert-manager`;
+  the chart `deploy/charts/cert-manager`, with `crds.enabled=true`.
+- `ingress-nginx`: kubernetes/ingress-nginx, controller-v1.10.0 and controller-v1.15.1, in `ingress-nginx`;
+  `deploy/static/provider/cloud/deploy.yaml`.
+- `istio`: istio/istio, 1.24.0 and 1.30.0, in `istio-system`;
+  the charts `base` and `istio-control/istio-discovery` in `manifests/charts`.
+- `knative`: knative/serving, knative-v1.14.0 and knative-v1.23.0, in `knative-serving`;
+  `config/core`, with `ko://` in images replaced by `example.com/`.
+- `kube-prometheus`: prometheus-operator/kube-prometheus, v0.14.0 and v0.18.0, in `monitoring`; `manifests`.
+- `kuberay`: ray-project/kuberay, v1.2.2 and v1.7.0, in `kuberay`;
+  the charts `kuberay-operator` and `ray-cluster` in `helm-chart`.
+- `metrics-server`: kubernetes-sigs/metrics-server, v0.7.0 and v0.9.0, in `kube-system`;
+  the kustomization `manifests/overlays/release`.
+
+`crds.json.xz` is a list of 109 CRDs of Argo CD, cert-manager, CloudNativePG, Gateway API, Istio, JobSet, Knative,
+KServe, KubeRay, Kueue, Longhorn and prometheus-operator, and `examples.json.xz` lists their published examples. Their
+commits are not recorded. If you collect them again, update the counts and `REFUSED` in the two tests that call
+`published_crds`. `REFUSED` must list what a real API server rejects, which `make test-releases` shows.
 """
 
 import json

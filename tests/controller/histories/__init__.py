@@ -16,4 +16,10 @@ The user also orphans and restores objects, the proxy also disturbs watch events
 Several histories run at once, and use all cores. A failed history writes a log of every operation and request.
 
 A seed does not fix the timing of threads, so a wrong ending may need several runs to appear again.
+
+    python -m tests.controller.histories 1-500
+    make soak SOAK_ARGS=1-1000     # these seeds for both suites of histories, and for the elections
+
+On a busy machine, pass `--side-by-side 2` to play two histories at a time instead of five per core. Otherwise the
+operator's replicas can lose their Lease.
 """

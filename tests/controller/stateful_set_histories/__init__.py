@@ -31,4 +31,6 @@ condition must say so, and the actions of the waiting round also count in the ne
 
 The log of a failed history shows each action, each preview, each write of the operator, and why each deletion was
 allowed. A seed does not fix the timing of threads, so a wrong ending may need several runs to appear again.
+
+    python -m tests.controller.stateful_set_histories 1-200
 """

@@ -9,4 +9,8 @@ The real local controller listens on all network interfaces, so its scenarios ru
 loopback interface. Each local controller is also confined to its own root directory in `tmp_path`, next to the logs.
 These scenarios mostly wait, because the program checks its jobs every 10 seconds, and counts the samples of a Dataset
 every 60 seconds.
+
+To use Sedna's programs, run this command as root or under `unshare -rn`:
+
+    SEDNA_LC=path/to/sedna-lc SEDNA_GM=path/to/sedna-gm pytest tests/sedna/scenarios -n 8
 """
