@@ -11,6 +11,19 @@ A scheme is only a *source*, which lists the files behind a URL and reads a file
 
 Steps 2 and 3 stop before the `disk` is so full that the kubelet would evict pods.
 
+When a source is unavailable, an earlier download from the cache can stand in:
+
+- If a store or web server is unreachable, or answers with an error such as 403 or 404, a pod gets the same job's
+  earlier download of exactly that URL, with the same query, password and S3 keys. Only the container's log mentions
+  this. A job that was deleted and created again waits for the server.
+- A learning job overwrites its files, so its pods get only a recent download. For the inference worker, the download
+  must be newer than the last deployment. For other workers, it must be from the round's current attempt.
+- If a hub gives no usable answer, three times or for 45 s, a pod gets an earlier download of the same files and
+  revision, by the same namespace and user ID.
+
+Other modules have the remaining rules: `cache` says when files expire, `archives` how files are unpacked, `web` how
+unusual servers are treated, and `checksums` which checksums are verified.
+
 The manager learns the result only from the exit code and from a termination message with a fixed format (see
 `outcome`). So neither a secret nor any text from a server can end up in the status of a job. This module exports only
 what the manager needs.

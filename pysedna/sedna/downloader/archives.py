@@ -1,7 +1,10 @@
 """Unpacks tar and zip archives from `s3`, `http` and `https` URLs, as Sedna does.
 
 Only directories and regular files are created, so nothing can be written through a link to a place outside the download
-directory. A link to a file in the same archive becomes a copy of that file.
+directory. A link to a file in the same archive becomes a copy of that file. Any other link is left out of a zip
+archive, and fails the download of a tar archive. The download also fails if an archive is truncated or has a path with
+`..`, or if a tar archive has a device. A `.tar` file that is no tar archive, like PyTorch's `best.pth.tar`, stays as it
+is. On a node without a cache, the archive stays in the pod's `emptyDir` after unpacking, and takes space there.
 
 In a zip archive from Windows, backslashes separate folders, as they do for `unzip`. If a name in a tar archive is not
 UTF-8, each invalid byte becomes a hexadecimal escape with a backslash.

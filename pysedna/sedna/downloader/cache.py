@@ -1,6 +1,7 @@
 """A cache of downloaded files on a node, so that new pods need not download them again.
 
-Several processes may use the cache at the same time.
+Several processes may use the cache at the same time. Each download deletes the files whose leases have ended, but only
+those of its own namespace and user ID.
 
 The file `blobs/DIGEST` holds the bytes of one file that have been downloaded so far, and `receipts/DIGEST` may hold the
 hash of these bytes. The module `blob` describes both.

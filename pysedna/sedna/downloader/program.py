@@ -143,7 +143,8 @@ def _s3_source(url: str, state: Path, entries: Sequence[str] | None = None) -> S
 def _index_source(url: str, state: Path, cache: Cache, edition: str) -> Source | None:
     """Return the source of the files that an index lists, or None if the index lists no files in an S3 store.
 
-    The first line of an index is the URL of a folder, and each other line is a path in that folder.
+    The first line of an index is the URL of a folder, and each other line is a path in that folder. A file that is
+    missing in the store is logged and skipped.
     """
     index = Path(url)
     if not url.startswith("/"):

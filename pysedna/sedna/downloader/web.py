@@ -2,6 +2,13 @@
 
 A presigned URL allows only GET, so the lookup requests the first byte of the file instead of sending HEAD. The answer
 has the size and the version of the file. Every later answer must have the same size and version.
+
+The version is the file's ETag or modification time. If a server states neither, each pod downloads the file again, and
+cannot resume. A presigned URL of S3, CloudFront, Google or Azure that gets a new signature causes no new transfer.
+
+A redirect from `https` to `http` is not followed. A response looks like the login page of a gateway if it is HTML, or
+if a redirect has led to text without a version. The server then counts as unreachable, unless the URL ends with `.html`
+or `.htm`.
 """
 
 import posixpath

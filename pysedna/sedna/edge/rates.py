@@ -1,4 +1,4 @@
-"""Rate limits on the work that clients can cause in the manager. docs/sedna/security.md lists the limits."""
+"""Rate limits on the work that clients can cause in the manager. The docstring of the package lists the limits."""
 
 import logging
 import time

@@ -29,8 +29,8 @@ def deployment_name(service: str, worker_type: str, index: int | None = None) ->
     """Return the name of the Deployment that runs one worker of a service.
 
     A worker has an index if there can be several workers of its type. Upstream Sedna runs such workers as pods without
-    a Deployment. We use Deployments, and choose their names so that each pod's name starts with the prefix that
-    upstream Sedna would use.
+    a Deployment, and such pods do not come back after the loss of a node. We use Deployments, and choose their names so
+    that each pod's name starts with the prefix that upstream Sedna would use.
     """
     return f"{service}-deployment-{worker_type}" if index is None else f"{service}-{worker_type}-{index}"
 

@@ -48,7 +48,9 @@ class Worker:
     :param environment: the variables that Sedna's worker library expects, except for the variables of the inputs. A
         value is a string, or the `valueFrom` of a container's variable. A variable of the template with the same name
         is overridden.
-    :param inputs: the Models, Datasets and URLs that the worker reads or writes.
+    :param inputs: the Models, Datasets and URLs that the worker reads or writes. A change of this list replaces the
+        worker, but a change of a value that the manager computes from the list, such as a path, does not. A worker that
+        keeps running follows the rollouts of its first Model. Editing its other Models counts as editing the worker.
     :param index: the worker's number among the workers of its type, if there can be several.
     :param replicas: the number of the worker's pods, if the worker runs as a Deployment. With None, the user or an
         autoscaler sets the number.
@@ -62,9 +64,10 @@ class Worker:
     :param must_succeed: the job is complete when all workers that have this flag have succeeded.
     :param adoptable: whether to keep this worker's existing pod if Sedna's Global Manager has started that pod.
     :param replace_on: the JSON values, by name, whose change replaces the worker, in addition to the template and the
-        inputs. With None, these are all variables of `environment`. If a variable depends on anything but the job's
-        spec, list only the other values here. Sedna's own kinds do that, so that a new version or option of the manager
-        restarts no worker.
+        inputs. With None, these are all variables of `environment`. If a variable depends on the job's status, the
+        clock or the manager's options, list only the other values here, as in ``{"PART": str(index)}``. Otherwise each
+        change restarts the worker, possibly in an endless loop. A variable that is not listed may keep its old value
+        until the next replacement. If a release of your kind adds a value, the running workers restart once.
     :param edition: a value that changes whenever the job overwrites the files that the worker downloads. If a server is
         unreachable, a new pod uses the node's earlier download only if that download had the same edition. By default,
         the edition is the UID of the job.

@@ -57,7 +57,8 @@ class JobKind[S: Base]:
     :param spec: the type into which the spec of a job is decoded.
     :param lifecycle: how the workers run: to completion (`RunsToCompletion`) or forever (`KeepsRunning`).
     :param workers: a function that lists the workers of a job. It is called once per reconcile, even if `check` rejects
-        the spec. The function must do no I/O. If it raises, the job reports the error and keeps its workers.
+        the spec. The function must do no I/O. If it raises, the job keeps its workers, and reports InvalidSpec with the
+        message of a `TerminalError`. Of any other exception, the job shows only the type, and the traceback is logged.
     :param check: a function that returns what is wrong with a job, or None. It runs in addition to the checks that all
         kinds share.
     """

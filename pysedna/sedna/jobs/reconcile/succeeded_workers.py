@@ -2,7 +2,8 @@
 
 The record is the message of the condition WorkersSucceeded, because Sedna's own CRDs drop status fields that they do
 not know. An example is ``train 0-2,5 (spec 0123456789abcdef); coordinator UID/0``. An annotation would need the
-permission to edit jobs.
+permission to edit jobs. Unlike Kubernetes' Job controller, the manager puts no finalizer on pods, because nobody could
+then delete the pods without a running manager.
 
 Each entry has the worker's spec hash. The entries of an earlier spec are dropped only when a pod of the new spec
 exists, so undoing a rejected edit loses no work. Before a pod is created or deleted, the cached record is compared with

@@ -8,5 +8,8 @@ together, and each writes only its own records:
 - The controller of Models runs the rules in `waves`. These rules give *tickets* to a few sites at a time, and halt the
   rollout when a site has to go back. A worker that serves a Model is replaced only with a ticket.
 
+A site records that it uses its ticket, and only then replaces its worker. Each write of a record requires the
+resourceVersion that the writer has read, so no place in a wave is given away twice, even by two managers.
+
 The module `records` describes what the controllers store, and `progress` summarizes a rollout for people.
 """
