@@ -25,7 +25,7 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get]
-  # For --edge-account.
+  # To authenticate edge nodes (--edge-account).
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
     verbs: [create]
@@ -53,11 +53,11 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [list, create, patch]
-  # For --edge-pod.
+  # To label the leader's pod (--edge-pod).
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, patch]
-  # For --edge-secret.
+  # To store the certificate (--edge-secret).
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create]

@@ -1,6 +1,6 @@
 # Sedna: its kinds, the manager with a standby, and the local controllers.
-# Apply with: kubectl apply -k deploy
-# docs/sedna/deploying.md shows how to change the images, the namespace and the options of the manager.
+# Build and push the images first. docs/sedna/deploying.md has the steps, and shows how to set the images, the namespace
+# and the options of the manager.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
