@@ -34,13 +34,13 @@ RESTRICTED = {
 
 @pytest.fixture(scope="module", autouse=True)
 def manager(node: Node) -> Iterator[None]:
-    """The guide's kustomization.yaml, for the images of the guest."""
+    """The guide's kustomization.yaml, for the images of the guest and another namespace."""
     # Earlier tests leave the OOM agent installed. The agent requests memory that the workers need, and might evict a
     # worker before the kubelet does.
     remove_agent(node)
     shutil.copytree(ROOT / "deploy", node.folder / "site/pysedna/deploy")
     kustomization = yaml.safe_load(documented("sedna/deploying.md", "resources:"))
-    kustomization["images"] = IMAGES
+    kustomization |= {"images": IMAGES, "namespace": "sedna"}
     (node.folder / "site/kustomization.yaml").write_text(json.dumps(kustomization))
     node.host("cd site; kubectl apply -k .")
     node.wait_for_rollout("--namespace sedna deployment/pysedna-manager")

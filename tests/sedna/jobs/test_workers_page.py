@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from informers import Object
+from pysedna.cli import cli
 from pysedna.sedna.edge import Key
 from pysedna.sedna.edge.frames import worker_report
 from pysedna.sedna.edge.reports import status_change
@@ -15,6 +16,7 @@ from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem
 from tests.sedna.jobs import make
 from tests.sedna.jobs.kinds import JOB_KINDS
+from tests.support.command_line import CliRunner
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs/sedna/workers.md").read_text()
@@ -100,3 +102,17 @@ def test_the_report_on_the_page_reaches_the_status_of_its_job() -> None:
 def test_the_first_manifest_on_a_page_is_part_of_an_example(page: str, example: str) -> None:
     manifest, *_ = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/sedna" / page).read_text(), re.DOTALL)
     assert manifest in (ROOT / "examples" / example).read_text()
+
+
+def test_the_workers_on_the_page_on_learning_jobs_are_those_of_the_example() -> None:
+    (program,) = re.findall(r"```python\n(.*?)```", (ROOT / "docs/sedna/learning-jobs.md").read_text(), re.DOTALL)
+    assert program in (ROOT / "examples/incremental_learning/worker.py").read_text()
+
+
+@pytest.mark.parametrize("page", ["downloads.md", "jobs.md", "learning-jobs.md", "rollouts.md", "workers.md"])
+def test_the_complete_manifests_on_a_page_are_valid(page: str, tmp_path: Path) -> None:
+    blocks = re.findall(r"```yaml\n(apiVersion: .*?)```", (ROOT / "docs/sedna" / page).read_text(), re.DOTALL)
+    assert blocks
+    (tmp_path / "page.yaml").write_text("---\n".join(blocks))
+    result = CliRunner().invoke(cli, ["validate", str(tmp_path / "page.yaml")])
+    assert result.exit_code == 0, result.output
