@@ -25,7 +25,7 @@ spec:
             readinessProbe: {httpGet: {path: /health, port: 5000}, periodSeconds: 2, timeoutSeconds: 10}
   edgeWorker:
     model: {name: small}
-    # The threshold was chosen on 26 questions of the same kind that are not in questions.txt.
+    # The threshold fits questions like those in questions.txt. Choose it again for your own questions.
     hardExampleMining: {name: Confidence, parameters: [{key: threshold, value: "0.55"}]}
     template:
       spec:
