@@ -1,0 +1,107 @@
+"""The program of docs/start/a-controller-from-parts.md does what that page says."""
+
+import hashlib
+import json
+import os
+import re
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from informers import Client, InternalError, yaml
+from pysedna.testing import FakeClient, LocalCluster
+from tests.examples.test_documents import ROOT, python_blocks
+from tests.support.waiting import eventually
+
+PAGE = (ROOT / "docs/start/a-controller-from-parts.md").read_text()
+(PROGRAM,) = python_blocks(PAGE)
+CONFIG_MAP, LEASE = ("v1", "ConfigMap"), ("coordination.k8s.io/v1", "Lease")
+
+
+def prepare(client: Client) -> None:
+    """Create a ConfigMap with the label, one without it, and the Lease, which avoids the wait of the first start."""
+    client.resource(LEASE).create({"metadata": {"namespace": "default", "name": "checksums"}})
+    for name, labels in (("settings", {"checksum": "true"}), ("other", {})):
+        metadata = {"namespace": "default", "name": name, "labels": labels}
+        client.resource(CONFIG_MAP).create({"metadata": metadata, "data": {"color": "blue"}})
+
+
+def await_checksum(client: Client, color: str) -> None:
+    expected = {"example.com/checksum": hashlib.sha256(json.dumps({"color": color}).encode()).hexdigest()}
+    client.resource(CONFIG_MAP).wait_until("default/settings", lambda obj: obj and obj.annotations == expected, 60)
+
+
+def edit(client: Client, color: str) -> None:
+    client.resource(CONFIG_MAP).patch("default/settings", {"data": {"color": color}})
+
+
+def holder(client: Client) -> str:
+    return client.resource(LEASE).get("default/checksums")["spec"].get("holderIdentity", "")
+
+
+@contextmanager
+def replica(client: Client) -> Iterator[None]:
+    shown: dict[str, Any] = {"__name__": "example"}
+    exec(PROGRAM, shown)
+    stop = threading.Event()
+    with ThreadPoolExecutor() as threads:
+        running = threads.submit(shown["run"], client, stop)
+        try:
+            yield
+        finally:
+            stop.set()
+        running.result()
+
+
+def test_a_failed_patch_is_retried_and_only_the_labelled_config_map_is_written() -> None:
+    prepare(client := FakeClient())
+    client.clear_actions()
+    client.fail_next("patch", "ConfigMap", InternalError("etcd is busy"), times=3)
+    with replica(client):
+        await_checksum(client, "blue")
+    assert [str(write) for write in client.writes if write.kind != "Lease"] == ["patch ConfigMap default/settings"] * 4
+
+
+def test_a_standby_continues_the_work_with_the_permissions_of_the_role() -> None:
+    prepare(client := FakeClient())
+    client.clear_actions()
+    with ExitStack() as first:
+        first.enter_context(replica(client))
+        await_checksum(client, "blue")
+        with replica(client):
+            eventually(lambda: any((each.verb, each.kind) == ("watch", "Lease") for each in client.actions))
+            first.close()
+            edit(client, "green")
+            await_checksum(client, "green")
+    role = yaml.load(re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)[0])
+    allowed = {(verb, rule["resources"][0]) for rule in role["rules"] for verb in rule["verbs"]}
+    used = {(action.verb, f"{action.kind.lower()}s") for action in client.actions}
+    assert used | {("create", "leases")} == allowed  # here, the Lease exists already
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("ending", "exit_code"), [("SIGTERM", 0), ("another holder", 1)])
+def test_the_process_releases_the_lease_at_sigterm_and_fails_after_a_loss(
+    tmp_path: Path, ending: str, exit_code: int
+) -> None:
+    (file := tmp_path / "checksums.py").write_text(PROGRAM)
+    with LocalCluster(nodes=()) as cluster:
+        prepare(client := cluster.client)
+        with subprocess.Popen([sys.executable, file], env=os.environ | {"KUBECONFIG": cluster.kubeconfig}) as process:
+            try:
+                await_checksum(client, "blue")
+                if ending == "SIGTERM":
+                    process.terminate()
+                else:
+                    client.resource(LEASE).patch("default/checksums", {"spec": {"holderIdentity": "other"}})
+                assert process.wait(60) == exit_code
+            finally:
+                process.kill()
+        assert holder(client) == ("other" if exit_code else "")
