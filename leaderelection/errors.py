@@ -1,7 +1,7 @@
 """Exceptions of leader election.
 
 ElectionError
-├── ElectionConfigError          invalid or unsafe settings (also ValueError)
+├── ElectionConfigError  invalid or unsafe settings (also ValueError)
 ├── AlreadyRunning       `run` was called while the elector is running
 ├── NotLeading           this process must not act as the leader now (`Leadership.guard`)
 │   └── Superseded       a later leader has written the object (`fenced_update`)
@@ -54,7 +54,10 @@ class NotRenewed(ElectionError):
 
 
 class WorkerFailed(ElectionError):
-    """The worker raised an exception, which ended the leader's term. The exception is available as `__cause__`."""
+    """The worker raised an exception, or its caches could not catch up, which ended the leader's term.
+
+    The original exception is available as `__cause__`.
+    """
 
 
 class WorkerStuck(ElectionError):

@@ -3,6 +3,10 @@
 A queue without a `flow` function keeps these items in a `Fifo`. A queue with a `flow` function keeps them in a
 `FairQueue`, in which *flows*, such as namespaces, share the workers' time. The rule is a form of fair queuing with a
 virtual time. The API server's Priority and Fairness shares its own capacity among flows in a similar way.
+
+Each priority has its own `FairQueue`, which counts the worker time that each flow has used. `get` gives the next *turn*
+to the flow with the least time, and `done` adds the duration of the run to that time. The times of all flows are reset
+when no item of their priority is ready, so that a flow does not pay for runs that kept nobody waiting.
 """
 
 import heapq

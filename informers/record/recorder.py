@@ -82,7 +82,8 @@ class EventBroadcaster:
     As in client-go, a repeated event increments the count of the existing event. Events that differ only in their
     message count as similar. After nine similar events within ten minutes, further similar events are combined into one
     event. A component may write a burst of 25 events per object and event type, and after that one event every five
-    minutes. The broadcaster attempts each write up to 12 times. It logs failures, and never raises them.
+    minutes. The broadcaster attempts each write up to 12 times. It logs failures, and never raises them. After a fork,
+    a broadcaster that was started in the parent drops the events of the child process.
 
     >>> from pysedna.testing import FakeClient
     >>> client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "shop", "name": "a"}})

@@ -1,10 +1,12 @@
 """Shortens Python's thread switch interval while a thread is CPU-bound, so that informers and requests stay fast.
 
 A thread releases the GIL for each TLS record that it reads. If another thread is running Python code, getting the GIL
-back takes one switch interval. The default interval of 5 ms limits a watch to about 130 pods per second. A permanently
-short interval would cost an ordinary operator about 10% more CPU time. So the short interval is used only while
-measurements show long waits for the GIL.
-See "Beside a thread that computes" in docs/internals/performance.md.
+back takes one switch interval. So the default interval of 5 ms limits the rate of a watch. A permanently short interval
+would cost an ordinary operator more CPU time, so the short interval is used only while measurements show long waits for
+the GIL.
+
+`pysedna run` and `pysedna manager` use this module. It does nothing if the program has changed the interval itself, or
+if the process has more than 200 threads. It can miss a CPU-bound thread that pauses often.
 """
 
 import logging

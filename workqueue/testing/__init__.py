@@ -4,8 +4,23 @@
 behaves like `~workqueue.WorkQueue`, and calls the queue through a `QueueAdapter`. Only `queue_machine` and `RuleBroken`
 need Hypothesis, which is imported when one of them is first used.
 
-An adapter needs only `add`, `get`, `done` and `shut_down`. `QueueCapabilities` turns off the features that a queue
-lacks. Run this file with pytest or unittest:
+To check a subclass of `~workqueue.WorkQueue`, install ``hypothesis``, and run this file with pytest or unittest. For a
+subclass of `~workqueue.AsyncWorkQueue`, use `AsyncWorkQueueAdapter`.
+
+.. code-block:: python
+
+    from workqueue import WorkQueue
+    from workqueue.testing import WorkQueueAdapter, queue_machine
+
+    class MyQueue(WorkQueue[int]):
+        pass  # your changes
+
+    TestMyQueue = queue_machine(  # the two ages must be equal
+        lambda: WorkQueueAdapter(MyQueue, max_priority_age=6), max_priority_age=6
+    ).TestCase
+
+Any other queue needs its own adapter, with at least `add`, `get`, `done` and `shut_down`. `QueueCapabilities` turns off
+the features that a queue lacks:
 
 .. code-block:: python
 

@@ -50,9 +50,9 @@ def queue_machine(
     - Each value that the adapter's `numbers()` returns is correct.
 
     Run the result like any Hypothesis state machine. Either call `run_state_machine_as_test(machine, settings=...)`, or
-    define `TestMyQueue = machine.TestCase` for pytest and unittest, and set `TestMyQueue.settings`. With an in-memory
-    queue, a step takes about a millisecond. The default of 100 sequences of up to 50 steps finds most bugs. A wrong
-    order of aged items can need several hundred: use ``hypothesis.settings(max_examples=1000, deadline=None)``.
+    define `TestMyQueue = machine.TestCase` for pytest and unittest, and set `TestMyQueue.settings`. The default of 100
+    sequences of up to 50 steps finds most bugs. A wrong order of aged items can need several hundred sequences: use
+    ``hypothesis.settings(max_examples=1000, deadline=None)``.
 
     :param make_adapter: a function or an adapter class that returns an adapter with a new, empty queue. It is called
         once for each sequence of steps that Hypothesis generates

@@ -1,8 +1,8 @@
 """Loads the client configuration from kubeconfig files (`KubeconfigSource`) or from a text (`KubeconfigTextSource`).
 
-Files are interpreted as kubectl interprets them, with the exceptions listed in ``docs/howto/kubeconfig.md``. This
-module merges the files and chooses among a user's credentials. `kubeconfig_schema.py` defines the fields. Credentials
-that expire come from `exec_plugin.py` and `oidc.py`.
+Files are interpreted as kubectl interprets them, with the exceptions listed in ``docs/reference/differences.md``.
+This module merges the files and chooses among a user's credentials. `kubeconfig_schema.py` defines the fields.
+Credentials that expire come from `exec_plugin.py` and `oidc.py`.
 """
 
 import base64

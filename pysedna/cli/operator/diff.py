@@ -79,7 +79,11 @@ def command(**values: Any) -> None:
 
     CONTROLLER is a file or a module, as for `pysedna run`. You do not have to stop the deployed operator. You need the
     same permissions as the operator, because each write is sent to the API server as a dry run. To preview a change of
-    a workload, you may also need to list pods and claims.
+    a workload, you may also need to list pods and claims. The command respects `manages` and `predicates`.
+
+    The exit code is 0 without changes, 1 with changes, and 2 if a write is rejected or an object was not previewed.
+
+    SIDE EFFECTS
 
     Your functions are really executed. Writes through pysedna's clients become dry runs. Exec requests, proxy requests
     and writes with Client.raw are blocked. Lifespans (the operator's startup and cleanup code), other network
@@ -98,9 +102,60 @@ def command(**values: Any) -> None:
     works. A subprocess is not started if its arguments name a kubeconfig, a context or the URL of an API server. Other
     ways to the cluster stay open, such as `kubectl proxy`, or a script that passes its own --kubeconfig to kubectl.
 
-    The exit code is 0 without changes, 1 with changes, and 2 if a write is rejected or an object was not previewed.
-    An object also counts as not previewed if its result may be incomplete. For example, that happens if the reconcile
-    function changes a custom object, or returns before it calls apply_children.
+    FLAGS
+
+    Flags in brackets show the effects of a change. A flag also appears if the command cannot rule out its effect.
+
+    [data is deleted]: A claim, PersistentVolume, Namespace or CRD is deleted, or a Secret is deleted and not replaced.
+    Or a StatefulSet loses pods with `whenScaled: Delete`, or is deleted while it owns its claims. A stopped or replaced
+    pod loses its emptyDir and ephemeral volumes without this flag.
+
+    [pods stop]: A workload, running Job or Namespace is deleted. Or a workload is scaled down, a StatefulSet's ordinals
+    shift, or a DaemonSet selects other nodes.
+
+    [pods restart]: A Deployment, StatefulSet or DaemonSet is replaced with its pods, or gets a new pod template that
+    `partition`, `OnDelete` or `paused` does not hold back. Or a rollout that was held back continues, or a new workload
+    adopts running pods.
+
+    [Job runs], [Job runs again]: A Job is created or replaced.
+
+    [pods keep running]: A StatefulSet is replaced, and the new one adopts the pods.
+
+    [claims are kept]: A StatefulSet is deleted or replaced, and its claims stay. If you rename a claim template, no pod
+    mounts the old claims.
+
+    OBJECTS THAT ARE NOT PREVIEWED
+
+    If the result for an object may be incomplete, the command lists the changes that it has found, and marks the object
+    as "not previewed". The output gives the cause, which is usually one of these:
+
+    - Your function raises, or attempts a blocked side effect. If it hangs for over a minute, the command fails.
+
+    - Your reconciler has `owns`, but never calls apply_children, or always passes prune=False.
+
+    - Your function changes the status, and makes further changes when it is called again with the new status.
+
+    - The function of a manager.controller changes the status in any way.
+
+    - Your function changes the reconciled object outside its status.
+
+    - Your function writes a custom object, and only that object's controller knows the effect.
+
+    - `finalize` would be called, because the object is being deleted or `manages` now excludes it.
+
+    - The cluster or a --namespace has no objects to reconcile, usually because the namespace or the context is wrong.
+
+    WHAT THE COMMAND CANNOT SHOW
+
+    The command assumes that every stage becomes ready, and shows no later reconciles, such as the response to a child's
+    new status. It does not predict other programs: a controller that restarts pods when their ConfigMap changes,
+    evictions after a new taint, or preemption. The installed CRDs and webhooks check the dry runs, not those of the new
+    version. A child whose Namespace or CRD is still missing is shown, but not validated.
+
+    The values of Secrets are hidden, but a copy of such a value in another object can stay visible. The command knows
+    only the Secrets that your function has read or written, and misses copies in an encoding such as hex. Short values,
+    partial lines, and the values of keys such as `host` also stay visible. If only a redacted part of a line changes,
+    such as the query of a URL, the line has the mark "(the redacted part has changed)".
     """
     import msgspec
 

@@ -22,13 +22,29 @@ if TYPE_CHECKING:
 def command(files: tuple[str, ...], host_paths: HostPaths) -> None:
     """Check manifests without a cluster.
 
-    FILE can also be `-` for standard input, or a folder, whose .yaml, .yml and .json files are then checked. The
-    command reads files as `kubectl apply -f` does, and fails if they contain no object.
+    FILE is a file with any name, `-` for standard input, or a folder. In a folder, the command reads the .yaml, .yml
+    and .json files, including hidden files, but no subfolders. In a kustomization from `pysedna manifests`, it skips
+    the files that hold no manifests. A folder without such files is an error, and so are files without any object.
 
-    The command checks the kinds of Sedna and of the installed plug-ins against their CRDs and their controllers' rules,
-    and does not check other custom resources. For pod templates and built-in kinds, it applies only some of the API
-    server's rules. Each mistake is reported with its file, line and field. Objects that a manifest refers to are not
-    looked up. Give this command the same values of --allowed-host-path as you give to `pysedna manager`.
+    The command reads files as `kubectl apply -f` does. A file is UTF-8, or UTF-16 with a byte order mark, whatever the
+    locale, and an invalid byte becomes U+FFFD. Lines end in LF or CRLF. A line with `---`, optionally followed by a
+    comment, separates YAML documents, and JSON objects need no separator. An object with the field `items`, such as the
+    output of `kubectl get`, stands for its items. Such lists cannot be nested.
+
+    The command checks the kinds of Sedna and of the installed plug-ins against their CRDs and their controllers' rules.
+    For pod templates and built-in kinds, it applies only some of the API server's rules. Objects that a manifest refers
+    to are not looked up. Give this command the same values of --allowed-host-path as you give to `pysedna manager`.
+
+    The command skips autoscalers in autoscaling/v1, and all other custom resources, even if their CRDs are among the
+    files. A misspelt kind or version looks like a custom resource if its group has a dot and is not sedna.io, so check
+    the kinds that the summary names.
+
+    Each mistake is one line on standard output, with the file, the line and the field, and gives the exit code 1. The
+    summary follows on standard error:
+
+    \b
+    skipped 1 object of the unknown kind Certificate in cert-manager.io/v1
+    checked 5 objects in 3 files: no mistakes found
     """
     from informers.support import needs_extra
 

@@ -40,6 +40,14 @@ def command(
     Each CRD argument is a YAML or JSON file, a folder of such files, `-` for standard input, or the name of a
     CustomResourceDefinition in the cluster, such as certificates.cert-manager.io. Files are read as `kubectl apply -f`
     reads them. Objects that are not CRDs are ignored.
+
+    The name of each class begins with its kind, as in RayClusterHeadGroupSpec. A class that several kinds share is
+    defined under its name in the first kind, and its other names are aliases. Adding a CRD keeps these names, unless
+    the new kind itself needs one of them. A newer version of a CRD can rename a class.
+
+    Attributes are in snake_case, except inside built-in types such as a pod template. An optional field other than
+    `status` defaults to None, which is not sent. A string enum becomes a Literal, which rejects other values. If the
+    CRD has status.conditions, the status has the methods `set`, `condition` and `is_true`, like pysedna's Status.
     """
     from informers.support import needs_extra
 
