@@ -44,7 +44,7 @@ def listed(items: object, kind: str = "List", api_version: str = "v1") -> str:
 class Form:
     content: str | bytes | dict[str, str]  # a dict is a folder
     objects: list[dict[str, Any]] | None
-    kubectl: list[dict[str, Any]] | str | None = "same"  # only for the differences in docs/reference/manifest-files.md
+    kubectl: list[dict[str, Any]] | str | None = "same"  # only for the cases in docs/reference/differences.md
 
     def save(self, folder: Path) -> str:
         files = self.content if isinstance(self.content, dict) else {"saved.txt": self.content}

@@ -10,11 +10,20 @@ import pytest
 from hypothesis import settings
 
 import workqueue.testing
-from informers import Client, Object, SharedInformerFactory
+from informers import Client, EventType, Object, SharedInformerFactory, field_index
 from informers.testing import FakeListWatch
 from pysedna.testing import FakeClient
 from tests.examples.test_documents import ROOT, python_blocks
+from tests.support.waiting import eventually
+from workqueue import WorkQueue
 from workqueue.testing import RuleBroken
+
+WEB = {
+    "apiVersion": "v1",
+    "kind": "Pod",
+    "metadata": {"namespace": "default", "name": "web", "labels": {"app": "web"}},
+    "spec": {"containers": [{"name": "web", "image": "nginx"}]},
+}
 
 
 def run_queue_test(program: str, name: str) -> None:
@@ -25,16 +34,14 @@ def run_queue_test(program: str, name: str) -> None:
     shown[name]().runTest()
 
 
-def blocks_of_docstring(module: object) -> list[str]:
-    blocks = re.findall(r"code-block:: \w+\n((?:\n|    .*\n)+)", str(module.__doc__))
+def blocks_of_docstring(documented: object) -> list[str]:
+    blocks = re.findall(r"code-block:: \w+\n((?:\n|    .*\n)+)", str(documented.__doc__))
     return [textwrap.dedent(block) for block in blocks]
 
 
 @pytest.mark.slow
 def test_the_queues_that_are_shown_pass_the_state_machine_and_the_planted_bug_is_reported_as_shown() -> None:
-    page = (ROOT / "docs/concepts/workqueue.md").read_text()
-    subclass = next(block for block in python_blocks(page) if "class MyQueue" in block)
-    small, report = blocks_of_docstring(workqueue.testing)
+    subclass, small, report = blocks_of_docstring(workqueue.testing)
     run_queue_test(subclass, "TestMyQueue")
     run_queue_test(small, "TestSmallQueue")
     with pytest.raises(RuleBroken) as failure:
@@ -47,6 +54,73 @@ def opening_example(page: str) -> dict[str, Any]:
     shown: dict[str, Any] = {"__name__": "example"}
     exec(next(python_blocks((ROOT / "docs/concepts" / page).read_text())), shown)
     return shown
+
+
+def names_on(page: str) -> dict[str, Any]:
+    """The names that all Python blocks of a page in docs define."""
+    shown: dict[str, Any] = {"__name__": "example"}
+    for block in python_blocks((ROOT / "docs" / page).read_text()):
+        exec(block, shown)
+    return shown
+
+
+def test_the_worker_loop_that_is_shown_merges_keys_and_retries_a_failure(capsys: pytest.CaptureFixture[str]) -> None:
+    work = opening_example("workqueue.md")["work"]
+    assert capsys.readouterr().out.count("default/") == 2
+    queue, attempts = WorkQueue[str](), []
+
+    def process(key: str) -> None:
+        attempts.append(queue.num_requeues(key))
+        if len(attempts) < 3:
+            raise OSError("not yet")
+        queue.shut_down()
+
+    queue.add("a")
+    work(queue, process)
+    assert attempts == [0, 1, 2]
+    assert queue.num_requeues("a") == 0
+
+
+def test_the_retries_that_are_shown_end_after_five() -> None:
+    shown = names_on("concepts/workqueue.md")
+    queue = shown["queue"] = WorkQueue[str]()
+    counts = [shown["retry_five_times"]("a") or queue.num_requeues("a") for _ in range(6)]
+    assert counts == [1, 2, 3, 4, 5, 0]
+
+
+def test_the_handlers_that_are_shown_see_the_write_that_is_shown() -> None:
+    shown, client = names_on("concepts/informers.md"), FakeClient(WEB)
+    printed: list[tuple[object, ...]] = []
+    shown["print"] = lambda *values: printed.append(values)
+    with shown["factory_for_large_objects"](client) as factory:
+        pods = factory.informer("v1", "Pod")
+        shown["log_changes"](pods)
+        factory.wait_for_sync(timeout=30)
+        shown["mark_as_seen"](client, pods)
+        assert pods.lister.get("default/web").labels["seen"] == "yes"
+        client.resource("v1", "Pod").delete("default/web", grace_period=0)
+        eventually(lambda: {"added", "changed", "deleted", EventType.DELETE} <= {what for what, _ in printed})
+
+
+def test_the_examples_for_users_of_the_official_client_follow_a_pod(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    shown, client = names_on("start/coming-from-official-client.md"), FakeClient(WEB)
+    client.resource("v1", "Pod").patch("default/web", {"status": {"phase": "Succeeded"}}, subresource="status")
+    shown["wait_for_success"](client)
+    monkeypatch.setattr(Client, "from_api_client", lambda _: client)
+    follower = shown["PodFollower"]()
+    follower.start(None)
+    follower.stop()
+    assert capsys.readouterr().out == "ADD web Succeeded\n"
+
+
+def test_the_opening_example_of_connecting_lists_a_pod(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(Client, "from_environment", lambda: FakeClient(WEB))
+    names_on("howto/kubeconfig.md")["print_pods"]()
+    assert capsys.readouterr().out == "web\n"
 
 
 def test_the_opening_example_of_informers_lists_a_pod(capsys: pytest.CaptureFixture[str]) -> None:
@@ -85,9 +159,7 @@ def test_the_projection_that_is_shown_follows_the_pods(options: dict[str, Any]) 
 
 
 def test_the_indexes_that_are_shown_find_pods() -> None:
-    shown: dict[str, Any] = {"__name__": "example"}
-    for block in python_blocks((ROOT / "docs/concepts/informers.md").read_text()):
-        exec(block, shown)
+    shown = names_on("concepts/informers.md")
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": {"nodeName": "n1"}}
     with SharedInformerFactory(FakeClient(pod)) as factory:
         assert [pod.name for pod in shown["pods_on_node"](factory, "n1")] == ["a"]
@@ -98,7 +170,7 @@ def test_the_opening_example_of_leader_election_releases_the_lease_at_sigterm(mo
     client = FakeClient()
     leases = client.resource("coordination.k8s.io/v1", "Lease")
     leases.create({"metadata": {"namespace": "default", "name": "my-program"}})
-    monkeypatch.setattr(Client, "from_kubeconfig", lambda: client)
+    monkeypatch.setattr(Client, "from_environment", lambda: client)
     program = next(python_blocks((ROOT / "docs/concepts/leader-election.md").read_text()))
     before = signal.signal(signal.SIGTERM, lambda *_: pytest.fail("the example does not handle SIGTERM"))
     try:
@@ -121,8 +193,7 @@ def test_the_opening_example_of_leader_election_leads_until_it_is_stopped() -> N
 
 
 def test_the_index_function_that_is_shown_reads_pods_as_servers_give_them() -> None:
-    page = (ROOT / "docs/internals/performance.md").read_text()
-    source = next(block for block in python_blocks(page) if "def by_config_map" in block)
+    (source,) = blocks_of_docstring(field_index)
     shown: dict[str, Any] = {"__name__": "example"}
     exec(source, shown)
     volumes = [

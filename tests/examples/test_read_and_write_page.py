@@ -25,8 +25,9 @@ RUNNING = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"
 @pytest.fixture(scope="module")
 def shown() -> dict[str, Any]:
     names: dict[str, Any] = {}
-    for block in python_blocks((ROOT / "docs/howto/read-and-write.md").read_text()):
-        exec(block, names)
+    for page in ("read-and-write.md", "kubeconfig.md"):  # the second page shows how to connect with a token
+        for block in python_blocks((ROOT / "docs/howto" / page).read_text()):
+            exec(block, names)
     return names
 
 

@@ -1,6 +1,6 @@
 """Where our informer decides differently from client-go's: each case is played to both, and both are held to it.
 
-docs/internals/informers.md has these as a table, with the reasons; what is not about events and requests has a test
+docs/reference/differences.md has these as a table, with the reasons; what is not about events and requests has a test
 of its own below the cases. Events are written "add a-1@101": the uid is the name and the number of its life, the
 version counts the writes; the first object of a session is at version 101.
 """
@@ -225,8 +225,8 @@ def test_case(case: Case, stage: Stage) -> None:
 
 
 def test_the_document_has_every_case() -> None:
-    text = (Path(__file__).parents[2] / "docs/internals/informers.md").read_text()
-    table = text.partition("## Differences from client-go")[2].partition("Differences that the tests cannot compare")[0]
+    text = (Path(__file__).parents[2] / "docs/reference/differences.md").read_text()
+    table = text.partition("## Informers")[2].partition("Differences that the tests cannot compare")[0]
     rows = [line.split("|")[1].strip() for line in table.splitlines() if line.startswith("| ")]
     assert rows == ["situation", "---", *CASES, *BEHAVIOURS]
     assert {f"test_{name.replace(' ', '_')}" for name in BEHAVIOURS} <= globals().keys()

@@ -1,7 +1,7 @@
 """The work queue against the original: histories are played to `WorkQueue` and to client-go's, which must answer alike.
 
 The histories are drawn from what the two have in common: no priorities, no `cancel`, and nothing that
-docs/internals/workqueue.md names as a difference. Those differences are cases of their own, in
+docs/reference/differences.md names as a difference. Those differences are cases of their own, in
 test_workqueue_differences.py.
 """
 
@@ -306,8 +306,8 @@ def test_the_generated_histories_cover_the_intended_cases(histories: list[Histor
 
 def test_each_row_of_the_guide_s_table_is_a_case_of_its_own() -> None:
     here = Path(__file__)
-    guide = (here.parent.parent.parent / "docs/internals/workqueue.md").read_text()
-    table = guide.split("## Differences from client-go")[1].split("\n## ")[0]
+    guide = (here.parent.parent.parent / "docs/reference/differences.md").read_text()
+    table = guide.split("## Work queues")[1].split("\n## ")[0]
     rows = re.findall(r"^\| (?!what happens|---)([^|]+?) \|", table, re.MULTILINE)
     cases = re.findall(r"^def test_(\w+)", (here.parent / "test_workqueue_differences.py").read_text(), re.MULTILINE)
     assert sorted(re.sub(r"[ -]", "_", row.replace("`", "").lower()) for row in rows) == sorted(cases)

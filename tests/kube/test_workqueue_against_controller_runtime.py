@@ -1,7 +1,7 @@
 """Priorities against the original: drawn histories are played to our queue and to controller-runtime's priority queue.
 
 They are drawn from what the two have in common, which excludes re-runs (they stand elsewhere), adds of waiting items
-(likewise) and shutdown (which drops what is ready): see docs/internals/workqueue.md. Every add has a priority of its
+(likewise) and shutdown (which drops what is ready): see docs/reference/differences.md. Every add has a priority of its
 own.
 """
 

@@ -1,6 +1,6 @@
 """The differences between client-go's work queue, controller-runtime's priority queue and ours, one test each.
 
-The name of a test is a row of the table in docs/internals/workqueue.md. Its steps are played to all three, and it
+The name of a test is a row of the table in docs/reference/differences.md. Its steps are played to all three, and it
 asserts what each of them does: client-go 0.37, controller-runtime 0.25, and ours.
 """
 

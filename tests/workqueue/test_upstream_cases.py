@@ -1,7 +1,7 @@
 """The upstream cases: what client-go's util/workqueue and controller-runtime's priority queue are tested for.
 
 The docstring of a test names the case that it stands for. Where the two upstreams differ,
-docs/internals/workqueue.md says which one we follow.
+docs/reference/differences.md says which one we follow.
 """
 
 import random

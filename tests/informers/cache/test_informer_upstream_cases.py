@@ -1,7 +1,7 @@
 """The upstream cases: what client-go's tools/cache, its listers and its factories are tested for.
 
 The docstring of a test names the case that it stands for. Where we decide differently from client-go,
-docs/internals/informers.md says so, and the case is ours.
+docs/reference/differences.md says so, and the case is ours.
 """
 
 import random

@@ -1,7 +1,7 @@
 """What a handler was shown, and whether it can be so: one set of rules for both sides.
 
 `deviations` names what a history does that a reader of adds, updates and deletes would not expect. Ours may do what is
-in `WE_DO` only, client-go what is in `CLIENT_GO_DOES`; docs/internals/informers.md names each of these among the
+in `WE_DO` only, client-go what is in `CLIENT_GO_DOES`; docs/reference/differences.md names each of these among the
 differences.
 """
 

@@ -43,7 +43,7 @@ ISSUED = sees(auth="Bearer issued")
 @dataclass
 class Case:
     expected: dict | type[Exception]
-    kubectl: dict | type[Exception] | None = None  # only for the differences in docs/howto/kubeconfig.md
+    kubectl: dict | type[Exception] | None = None  # only for the differences in docs/reference/differences.md
     server: str = f"https://{PEER}"
     cluster: dict = field(default_factory=dict)
     user: dict | None = field(default_factory=lambda: {"token": SECRET})
