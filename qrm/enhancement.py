@@ -98,6 +98,10 @@ class HandlerRegistry:
         then answers while they continue in the background. If a handler raises, the exception is logged. A handler must
         tolerate repeated calls, because the resource manager retries until it gets an answer.
 
+        A handler gets the calls of its phase one at a time, in order, but the calls of different phases can overlap.
+        While a handler has 1,000 unfinished calls, further calls of that handler are dropped, and an error is logged.
+        For "RemovePod", the agent deletes the pod's entries from the BPF map before any handler runs.
+
         :param phase: the name of the gRPC call, such as "RemovePod"
         :param key: identifies the handler, also in the log
         :param handler: called as ``handler(context, request, allocations)``, with the ``grpc.ServicerContext``, the

@@ -10,7 +10,7 @@ kind: ClusterRole
 metadata:
   name: pysedna-qrm
 rules:
-  # The agent requests the pods of its node only, but RBAC cannot express that (docs/internals/oom-priority.md).
+  # The agent requests the pods of its node only, but RBAC cannot express that (docs/qrm/reference.md).
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch]

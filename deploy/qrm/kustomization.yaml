@@ -1,4 +1,5 @@
-# OOM priorities (docs/qrm/oom-priority.md). Edit this file, then: kubectl apply -k deploy/qrm
+# OOM priorities (docs/qrm/oom-priority.md). First build and push the image of deploy/Dockerfile, and put its name into
+# `images` below. Then set the ceilings, choose the components, and run: kubectl apply -k deploy/qrm
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

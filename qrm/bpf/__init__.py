@@ -5,7 +5,7 @@ map. The module `evaluator` makes the kernel choose OOM victims by these priorit
 hook. The module `kills` reports OOM kills, and the module `capabilities` detects which features work on this machine.
 
 The source of the BPF programs is in the `*.bpf.c` files. The programs are shipped compiled, and the module `objects`
-loads them.
+loads them. The module `links` keeps them attached while no agent runs.
 """
 
 from qrm.bpf.capabilities import Capabilities, Capability, probe

@@ -92,6 +92,10 @@ class InitRegistry:
     def register(self, name: str, source: InitFunction | str | os.PathLike[str], *, order: int = 0) -> None:
         """Register a function or object file that provides the map. Replace any registration with the same name.
 
+        If a function returns None, or returns a map while another map is pinned, the next source is tried. If no source
+        is left, the agent opens or creates the map itself. If a function raises, the exception is logged, and the same
+        function is called again after 5 seconds.
+
         An object file must define a hash map `oom_priority` from `__u64` to `__s64`. When the file is loaded, the
         pinned map takes the place of `oom_priority`. The file's programs then choose the OOM victims, and our own
         program (`evaluator.bpf.c`) is not used. The section name of each program specifies the hook to attach it to. If

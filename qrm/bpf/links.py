@@ -1,7 +1,17 @@
 """Pinned BPF links, which keep the programs that read the map of priorities attached while no agent runs.
 
 The kernel detaches a program when the last reference to its link is gone. A pin is such a reference. The pins are in a
-folder beside the map's own pin, and each pin is named after its program.
+folder beside the map's own pin, and each pin is named after its program. A new agent pins its own link before it
+releases the old one, so an upgrade leaves no gap.
+
+The programs stay attached after a crash or SIGKILL, and usually after SIGTERM. They are detached in three cases:
+
+- The agent gets SIGINT (Ctrl-C).
+- The agent gets SIGTERM, and finds that the DaemonSet named by its option `--daemonset` will start no successor: the
+  DaemonSet, that option in its template, or the agent's permissions were deleted. See `qrm.uninstall`.
+- A new agent does not use the map, and can access the folder of the pins.
+
+To detach the programs by hand, stop the agent and remove that folder, by default `/sys/fs/bpf/oom_priority_links`.
 """
 
 import os

@@ -1,4 +1,6 @@
-"""Katalyst's memory plugin, which assigns NUMA nodes to containers and tells the agent when a pod is removed.
+"""The experimental memory plugin for Katalyst.
+
+The plugin assigns NUMA nodes to containers, and tells the agent when a pod is removed.
 
 This subpackage needs the extra `qrm` (grpcio and protobuf). The rest of the `qrm` package works without that extra.
 """

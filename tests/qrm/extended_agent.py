@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 GUIDE = Path(__file__).parents[2] / "docs/qrm/extend.md"
-HANDLER_EXAMPLE, INIT_EXAMPLE = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
+HANDLER_EXAMPLE, INIT_EXAMPLE, _ = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
 
 
 @contextmanager

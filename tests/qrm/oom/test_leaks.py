@@ -160,7 +160,7 @@ def test_a_leaking_pod_takes_no_host_process_with_a_score_below_a_tenth(
 ) -> None:
     *others, leak = node
     assume(leak.priority_applies)
-    # docs/internals/oom-priority.md explains why the promise ends if a lowered critical pod meets a full node.
+    # docs/qrm/reference.md explains why the promise ends if a lowered critical pod meets a full node.
     has_lowered_pod = any(effective_priority(node)(each) < each.priority for each in node)
     assume(backend is with_map or not has_lowered_pod or sum(each.used for each in others) <= 0.9 * TOTAL)
     only_with_the_agent = set(kills(others, leak, backend)) - set(kills(others, leak, without_agent))
