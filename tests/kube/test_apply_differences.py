@@ -1,6 +1,6 @@
 """Random writes by several managers have the same results on the embedded cluster as on a real API server.
 
-Two differences are known, and avoided by the random writes: `docs/howto/localcluster.md` has them.
+Two differences are known, and avoided by the random writes: `docs/reference/pysedna.testing.rst` has them.
 """
 
 import json

@@ -14,7 +14,8 @@ from tests.testing.operator_bugs import BUGS, Bug
 
 pytestmark = pytest.mark.slow
 
-PAGE = (Path(__file__).parents[2] / "docs/howto/check-convergence.md").read_text()
+DOCS = Path(__file__).parents[2] / "docs"
+PAGE = (DOCS / "howto/check-convergence.md").read_text()
 MISSED = [bug for bug in BUGS if bug.source in PAGE]
 FOUND = [bug for bug in BUGS if bug not in MISSED]
 FAMILIES = (mistakes.Operator, mistakes.Replicas, mistakes.Bucket)
@@ -39,7 +40,8 @@ def check(operator: mistakes.Operator, *skip: str) -> None:
 
 
 def test_the_docs_state_the_right_number_of_found_bugs() -> None:
-    assert re.findall(r"finds \*\*(\d+) of (\d+)\*\*", PAGE) == [(str(len(FOUND)), str(len(BUGS)))]
+    benchmarks = (DOCS / "internals/benchmarks.md").read_text()
+    assert re.findall(r"finds\s\*\*(\d+) of (\d+)\*\*", benchmarks) == [(str(len(FOUND)), str(len(BUGS)))]
 
 
 @pytest.mark.parametrize("bug", FOUND, ids=name_of)

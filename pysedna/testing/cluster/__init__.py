@@ -1,4 +1,7 @@
-"""The embedded cluster: an API server with controllers in this process. See docs/howto/localcluster.md."""
+"""The embedded cluster: an API server with controllers in this process.
+
+docs/howto/localcluster.md is the guide, and docs/reference/pysedna.testing.rst lists the differences from Kubernetes.
+"""
 
 from informers.support import needs_extra
 from pysedna.testing.cluster.errors import (

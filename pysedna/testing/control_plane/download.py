@@ -95,6 +95,10 @@ def install_binaries(
     If the programs are already in the cache, the network is not used. If several calls run concurrently, one call
     installs the programs and the others wait for it.
 
+    By default, Kubernetes 1.34.3 and etcd 3.4.16 come from conda-forge. That etcd is too old for streaming lists. On
+    x86-64, the checksums ship with pysedna. On Arm, which is untested, they come from conda-forge's index. With
+    `version`, the programs of Kubernetes are checked against the SHA-256 sums of `mirror`.
+
     :param settings: the location of the cache; by default it is read from the environment variables
     :param version: a version to download from Kubernetes' own site, such as "1.37.2". "1.37" means the newest installed
         release of 1.37, or else the newest published one. By default, a pinned version comes from `channel`
