@@ -1,4 +1,4 @@
-"""The two web services in docs/howto/async.md run as the page prints them, in the way that their pods would run.
+"""The two web services in docs/howto/web-api.md run as the page prints them, in the way that their pods would run.
 
 A process stands in for each pod. It gets the command and the variables of the Deployment, and the token of the service
 account. Only its ports and the folder of that token differ from those of a pod.
@@ -26,8 +26,8 @@ from tests.support.kubectl import Kubectl
 from tests.support.ports import reserve_port
 from tests.support.waiting import TIMEOUT, eventually
 
-PAGE = (ROOT / "docs/howto/async.md").read_text()
-INSIDE, OUTSIDE = PAGE.partition("## Serve a web API")[2].split("## Run a manager inside your program")
+PAGE = (ROOT / "docs/howto/web-api.md").read_text()
+INSIDE, OUTSIDE = PAGE.split("## Run a manager inside your program")
 LEASE, MAP = ("coordination.k8s.io/v1", "Lease"), ("v1", "ConfigMap")
 MOVE_THE_TOKEN = """
 import pathlib, informers.transport.config.endpoint
