@@ -1,4 +1,7 @@
-"""Copies a Secret into all namespaces with certain labels. Try `pysedna run --local examples/shared_secrets.py`."""
+"""Copies a Secret into all namespaces with certain labels. Try `pysedna run --local examples/shared_secrets.py`.
+
+SharedSecret is cluster-scoped, so it can own children in any namespace, without trusted namespaces or a finalizer.
+"""
 
 import msgspec
 from lightkube.models.core_v1 import Namespace, Secret

@@ -85,7 +85,9 @@ def crd(
     :param scale: the paths of the desired and the observed number of replicas, such as
         ``(".spec.replicas", ".status.replicas")``, which enable `kubectl scale`. For autoscalers, add a third path to
         a string field that holds a label selector
-    :param namespaced: False makes the kind cluster-scoped
+    :param namespaced: False makes the kind cluster-scoped. The key of such an object is its name, and you set the
+        namespace of each namespaced child yourself. Prefer such a kind for children in many namespaces: it needs
+        neither trusted namespaces nor a finalizer, because the garbage collector deletes its children in any namespace
     :param max_name_length: the API server rejects objects with longer names. Use 63 if the name is used as a label
         value, and less if a suffix is appended to the name
     :raises TypeError: the API server cannot validate a field, such as a union; the message names the field

@@ -30,7 +30,12 @@ PROGRAMMING_ERRORS = (
 class Result:
     """What happens after a successful reconcile, like controller-runtime's ``reconcile.Result``.
 
-    :param requeue_after: seconds until the key is reconciled again. 0 means at once, and None means at the next change
+    A reconciler's own write of the status causes no reconcile. So if your function records one step in the status and
+    leaves the next step for its next call, return ``Result(requeue_after=0)``. After such a call, the library does not
+    report the object as Ready.
+
+    :param requeue_after: seconds until the key is reconciled again, unless a change comes earlier. 0 means at once, and
+        None means at the next change
     :param priority: the priority of the next reconcile. None keeps the current priority
     :raises ValueError: `requeue_after` is negative or not finite
     """

@@ -1,10 +1,14 @@
 """The deletion marker: an empty object that shows at any later time how its owner was deleted.
 
+The owner's metadata shows ``--cascade=orphan`` only for a moment, which an operator that is down would miss. But with
+that policy, the garbage collector removes the marker's owner reference, and that change lasts.
+
 An owner gets a marker before its first child outside its namespace. The garbage collector treats the marker like every
 object with an owner reference, while our finalizer holds the owner. `propagation.MarkerState` lists the results.
 
 A marker counts only if an annotation of the owner confirms it. We write that annotation after the marker, and on the
-condition that the owner is not being deleted. So a marker that was created too late to be orphaned never counts.
+condition that the owner is not being deleted. So a marker that was created too late to be orphaned never counts. If
+a role, a quota or a policy rejects the marker, we try again, at least every five minutes.
 
 The marker is a ControllerRevision, because the roles "edit" and "admin" cannot write that kind. It has no finalizer,
 which would hold up the deletion of its namespace once the operator is gone. We do not watch markers.

@@ -32,7 +32,8 @@ class CacheOptions:
     `Watch` and `Owns` take the same keywords. Controllers that give the same options share a cache.
 
     :param label_selector: either a string such as ``"app=web"`` or the structured form used in specs. An object that
-        stops matching is removed from the cache
+        stops matching is removed from the cache, with a delete event. If a `Manager.reconciler` is reconciling that
+        object at the time, it writes no more children
     :param field_selector: such as ``"spec.nodeName=edge-1"``. The server supports only a few fields per kind
     :param namespaces: the namespaces to cache, instead of the manager's namespaces. `ALL_NAMESPACES` means all
     :param metadata_only: fetch and cache the objects without spec, data and status
@@ -76,12 +77,14 @@ class Owns(CacheOptions):
     :param kind: the model class or (api_version, kind)
     :param predicates: filter the events of the children. An event must pass all of them
     :param update: if False, `Context.apply_children` creates a child of this kind but never changes its content. If
-        you edit the metadata of a child that you got from `Context.children`, that edit is still written
+        you edit the metadata of a child that you got from `Context.children`, that edit is still written. A child that
+        someone deletes is created again. A generated password then has a new value, so the owner of such a Secret gets
+        the Warning event ``SecretRecreated``
     :param replace: delete a child and create it again if its manifest changes an immutable field, as in a Job. A
         StatefulSet is replaced only when that is safe, for example not while a partition holds back a rollout. Its
         PersistentVolumeClaims are kept, and so are the pods that the new StatefulSet can adopt. A StatefulSet is not
         replaced just to enlarge its volumes. PersistentVolumeClaims, PersistentVolumes, Namespaces and CRDs are never
-        replaced
+        replaced. **Replacing a custom object also deletes all objects that it owns**
     :param prune: whether a child is deleted when it is no longer desired. By default, all children are pruned except
         those that may hold data: PersistentVolumeClaims, PersistentVolumes, Namespaces, CRDs, Secrets with
         ``update=False``, and StatefulSets whose claims would be deleted with them
