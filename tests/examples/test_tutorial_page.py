@@ -52,7 +52,10 @@ def test_the_bug_that_the_tutorial_plants_is_reported_as_shown(monkeypatch: pyte
     with pytest.raises(AssertionError) as failure:
         tests["test_the_controller_survives_faults"]()
     line_number = re.compile(r"\.py:\d+")
-    assert line_number.sub("", str(failure.value)) in line_number.sub("", page)
+    [shown] = re.findall(r"```text\n(AssertionError: .*?)```", page, re.DOTALL)
+    parts = re.split(r"(?m)^ *\.\.\.\n", line_number.sub("", shown))  # a line with three dots stands for omitted lines
+    report = line_number.sub("", f"AssertionError: {failure.value}")
+    assert re.fullmatch(".+".join(map(re.escape, parts)), report, re.DOTALL), report
 
 
 @pytest.mark.slow
@@ -60,7 +63,8 @@ def test_the_bug_that_the_tutorial_plants_is_reported_as_shown(monkeypatch: pyte
     "arguments", [pytest.param(", budget=2000", id="small budget"), pytest.param("", id="all", marks=pytest.mark.soak)]
 )
 def test_the_second_stage_of_the_tutorial_passes_the_tests_of_a_new_project(tmp_path: Path, arguments: str) -> None:
-    section = (ROOT / "docs/start/tutorial.md").read_text().partition("## Add a second stage")[2]
+    page = (ROOT / "docs/howto/roll-out.md").read_text()
+    section = page.partition("## Add a stage to the tutorial's project")[2].partition("\n## ")[0]
     stages, test = re.findall(r"```python\n(.*?)```", section, re.DOTALL)
     subprocess.run([sys.executable, "-m", "pysedna", "new", "volume-backups"], cwd=tmp_path, check=True)
     project = tmp_path / "volume-backups"
