@@ -42,6 +42,17 @@ def test_the_hub_of_the_guide_passes_the_test_that_is_shown_with_it():
     assert shown["connect"](authority) is None
 
 
+def test_the_loop_of_the_guide_serves_the_members_after_one_that_fails():
+    shown = {"__name__": "example"}
+    for block in python_blocks((ROOT / "docs/howto/manage-other-clusters.md").read_text()):
+        exec(block, shown)
+    shown["reconcile"] = lambda key, context: shown["copy_everywhere"](PRICES, ["hub-system/gone", EDGE], context)
+    hub, edge = FakeClient(manifest(SECRET, EDGE, {"example.com/member": ""})), FakeClient()
+    with pytest.raises(TemporaryError, match="hub-system/gone"):
+        reconcile_once(shown["setup"], hub, "default/prices", clusters={EDGE: edge})
+    assert edge.resource(CONFIG_MAP).get("default/prices")["data"] == {"tea": "3"}
+
+
 def test_a_deletion_waits_for_an_unavailable_member_but_not_for_a_removed_one():
     hub = FakeClient(MEMBER, PRICES, SHOP, kinds=[HUB["CRD"]])
     reconcile_once(HUB["setup"], hub, "default/shop", clusters={EDGE: FakeClient()})

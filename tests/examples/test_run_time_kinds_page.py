@@ -1,4 +1,4 @@
-"""The guide to kinds that are learned at run time does what it says."""
+"""The section on kinds that are learned at run time does what it says."""
 
 import logging
 import secrets
@@ -16,7 +16,7 @@ from tests.support.http import http_get
 from tests.support.waiting import TIMEOUT, eventually
 
 SHOWN = {"__name__": "example"}
-for block in python_blocks((ROOT / "docs/howto/watch-kinds-at-run-time.md").read_text()):
+for block in python_blocks((ROOT / "docs/howto/react-to-changes.md").read_text()):
     exec(block, SHOWN)
 
 VERSION = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}

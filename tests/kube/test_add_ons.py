@@ -18,7 +18,8 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.kube
 
 PAGE = (Path(__file__).parents[2] / "docs/howto/add-ons.md").read_text()
-BUDGETS, *_, COMMANDS = re.findall(r"```\w+\n(.*?)```", PAGE, re.DOTALL)
+BUDGETS = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)[0]
+[COMMANDS] = re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL)
 BUDGET, CRON_JOB = ("policy/v1", "PodDisruptionBudget"), ("batch/v1", "CronJob")
 RUN_NOW = """
 def reconcile(cron_job, context):
