@@ -19,13 +19,13 @@ type Manifest = dict[str, Any]
 def models(namespace: str) -> list[Manifest]:
     """Return three Models: the model that the job trains, and the service's big and little models."""
     names = ("surface-defects-model", "helmet-big-model", "helmet-little-model")
-    return [_sedna("Model", name, namespace, {"url": f"oci://models/{name}", "format": "pb"}) for name in names]
+    return [_sedna("Model", name, namespace, {"url": f"hdfs://models/{name}", "format": "pb"}) for name in names]
 
 
 def datasets(namespace: str, nodes: Sequence[str]) -> list[Manifest]:
     """Return one dataset per trainer, on the trainer's node."""
     return [
-        dataset(namespace, dataset_name(index), _trainer_node(nodes, index), f"oci://datasets/{dataset_name(index)}")
+        dataset(namespace, dataset_name(index), _trainer_node(nodes, index), f"hdfs://datasets/{dataset_name(index)}")
         for index in range(TRAINERS)
     ]
 
