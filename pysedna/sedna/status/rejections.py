@@ -93,7 +93,11 @@ _RULES = (
 )
 _ROOM = (
     ("Insufficient", "Make room on a node, or lower the requests in the job's template."),
-    ("node affinity/selector", "Correct nodeSelector or affinity in the job's template, or label a node."),
+    (
+        "node affinity/selector",
+        "Correct nodeSelector or affinity in the job's template, or label a node. If the right node has a taint, add a "
+        "toleration.",
+    ),
     ("unschedulable", "Allow pods on a node again: kubectl uncordon NODE."),
     ("taint", "Remove the taint from a node, or add a toleration to the job's template."),
 )

@@ -63,7 +63,7 @@ CAUSES = {
     "no node matches": (
         [job(), unschedulable("0/3 nodes are available: 3 node(s) didn't match Pod's node affinity/selector.")],
         "No node can take these workers",
-        "label a node",
+        "label a node. If the right node has a taint",
         "kubectl describe nodes",
     ),
     "the template names a node that does not exist": (
