@@ -15,13 +15,14 @@ from typing import Any
 
 import pytest
 
-from informers import Client, InternalError, yaml
+from informers import Client, InternalError, SharedInformerFactory, yaml
 from pysedna.testing import FakeClient, LocalCluster
 from tests.examples.test_documents import ROOT, python_blocks
 from tests.support.waiting import eventually
+from workqueue import WorkQueue
 
 PAGE = (ROOT / "docs/start/a-controller-from-parts.md").read_text()
-(PROGRAM,) = python_blocks(PAGE)
+PROGRAM, COUNTER, ITS_TEST = python_blocks(PAGE)
 CONFIG_MAP, LEASE = ("v1", "ConfigMap"), ("coordination.k8s.io/v1", "Lease")
 
 
@@ -67,6 +68,29 @@ def test_a_failed_patch_is_retried_and_only_the_labelled_config_map_is_written()
     with replica(client):
         await_checksum(client, "blue")
     assert [str(write) for write in client.writes if write.kind != "Lease"] == ["patch ConfigMap default/settings"] * 4
+
+
+def test_the_test_on_the_page_passes() -> None:
+    shown: dict[str, Any] = {"__name__": "example"}
+    exec(PROGRAM + ITS_TEST, shown)
+    shown["test_a_config_map_gets_its_checksum_although_a_patch_fails"]()
+
+
+def test_the_config_map_with_the_number_of_pods_is_created_and_repaired() -> None:
+    shown: dict[str, Any] = {}
+    exec(COUNTER, shown)
+    client, queue = FakeClient(), WorkQueue[str]()
+    config_maps = client.resource(CONFIG_MAP)
+    with SharedInformerFactory(client) as factory:
+        reconcile = shown["count_pods"](client, factory, queue)
+        factory.wait_for_sync(timeout=60)
+        for _ in range(2):
+            reconcile("default")
+        assert (config_maps.get("default/pods")["data"], queue.get(timeout=60)) == ({"count": "0"}, "default")
+        edited = config_maps.patch("default/pods", {"data": {"other": "1"}})
+        factory.informer(CONFIG_MAP, field_selector="metadata.name=pods").wait_for(edited, timeout=60)
+        reconcile("default")
+        assert config_maps.get("default/pods")["data"] == {"count": "0"}
 
 
 def test_a_standby_continues_the_work_with_the_permissions_of_the_role() -> None:
