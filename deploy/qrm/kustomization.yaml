@@ -13,6 +13,8 @@ components:
 configMapGenerator:
   - name: pysedna-qrm-ceilings
     namespace: kube-system
+    options:
+      labels: {app: pysedna-qrm} # each edit leaves a ConfigMap behind, which the uninstallation finds by this label
     literals:
       # The highest priority in each namespace, for the agent and the webhook. Add entries such as shop=199.
       - ceilings=kube-system=300 *=0
