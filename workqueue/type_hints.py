@@ -8,8 +8,8 @@ This module is part of `workqueue` because the other packages import `workqueue`
 
 import functools
 import inspect
-from annotationlib import Format
-from collections.abc import Iterator
+from annotationlib import Format, get_annotations
+from collections.abc import Callable, Iterator
 from typing import (
     Annotated,
     Any,
@@ -35,6 +35,11 @@ def field_hints(cls: type) -> dict[str, Any]:
     """Return the hints of a class's fields by their Python names. An undefined name becomes a `ForwardRef`."""
     hints = get_type_hints(cls, include_extras=True, format=Format.FORWARDREF)
     return {name: hint for name, hint in hints.items() if origin_of(hint) is not ClassVar}
+
+
+def return_hint(function: Callable[..., Any]) -> Any:
+    """Return the hint for a function's result, or `Any` if it has none. This is much faster than `signature`."""
+    return get_annotations(function, format=Format.FORWARDREF).get("return", Any)
 
 
 def origin_of(hint: Any) -> Any:
