@@ -28,19 +28,19 @@ def test_a_model_that_is_better_only_in_the_first_class_is_not_deployed(site: Si
     assert not is_deployed(job)
 
 
-def test_plain_numbers_deploy_a_model_and_inference_reads_it_without_the_end_of_the_old_model(site: Site) -> None:
+def test_plain_numbers_deploy_a_model_and_replace_the_inference_worker(site: Site) -> None:
     job = LearningJob(site)
     job.node.write("/models/deployed/model.pb", "." * 20)
     job.reach("Train/Running")
-    model = job.write_model()
+    model, first = job.write_model(), job.worker("inference")["metadata"]["uid"]
     # Sedna's library reports whatever the estimator returns, and with TensorFlow also the checkpoint's directory.
     job.finish("train", {**model, "metrics": 0.1}, {"format": "ckpt", "url": "/output/train/1", "metrics": 0.1})
     old = {"format": "pb", "url": "/downloads/m.pb", "metrics": {"precision": 0.5}}
     job.finish("eval", {**model, "metrics": {"precision": 0.9, "note": "new"}}, old)
     assert is_deployed(job)
     assert model_metrics(site, "deployed") == [{"key": "note", "value": "new"}, {"key": "precision", "value": "0.9"}]
-    site.until(lambda: "/output/train/1/model.pb" in str(job.worker("inference")["spec"].get("initContainers")))
-    if site.is_real:
+    site.until(lambda: job.worker("inference")["metadata"]["uid"] != first, "the inference worker is replaced")
+    if site.is_real:  # the fault that the check pod repairs; these pods run no program
         assert job.node.path("/models/deployed/model.pb").read_text() == "model of round 1...."
 
 
