@@ -30,7 +30,8 @@ def accuracy(limit: float, samples: Samples) -> float:
 
 def train() -> None:
     samples = read_samples(settings.train_dataset_url)
-    candidates = [read_limit(settings.base_model_url), *(temperature for temperature, _ in samples)]
+    candidates = [read_limit(settings.base_model_url)]
+    candidates += [temperature for temperature, _ in samples]
     best = max(candidates, key=lambda limit: accuracy(limit, samples))
     model = Path(settings.model_url, "limit.txt")
     model.parent.mkdir(exist_ok=True)
@@ -40,8 +41,10 @@ def train() -> None:
 
 def evaluate() -> None:
     samples = read_samples(settings.test_dataset_url)
-    scores = [(path, accuracy(read_limit(path), samples)) for path in settings.model_urls]
-    models = [{"format": "txt", "url": path, "metrics": {"accuracy": [score]}} for path, score in scores]
+    models = []
+    for path in settings.model_urls:
+        metrics = {"accuracy": [accuracy(read_limit(path), samples)]}
+        models.append({"format": "txt", "url": path, "metrics": metrics})
     reporter.completed("eval", *models)
 
 
