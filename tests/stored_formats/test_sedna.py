@@ -4,6 +4,7 @@ Never edit a sample. If a format changes, add a folder with samples that the new
 """
 
 import json
+import os
 import time
 from collections.abc import Callable
 from functools import partial
@@ -22,10 +23,11 @@ from pysedna.testing import FakeClient
 from tests.sedna.jobs import node_files, world
 from tests.sedna.jobs.kinds import JOB_KINDS
 from tests.sedna.jobs.learning_scene import LearningScene
-from tests.sedna.jobs.rollouts.fleet import Fleet, crash, models
+from tests.sedna.jobs.rollouts.fleet import PAUSED, Fleet, crash, models
 
 SAMPLES = Path(__file__).parent / "samples"
 UPGRADE_TIME = 1e9 + 35  # the Unix time shortly after the sample of a rollout was taken
+ORIGINAL, COPY = "/output/train/1/model.pb", "/models/deployed.pb"
 type Start = Callable[[str], Fleet]
 
 
@@ -62,7 +64,9 @@ def run(fleet: Fleet, seconds: float) -> None:
     assert not fleet.manager.errors
 
 
-@pytest.mark.parametrize("name", ["kinds", "halted", "learning", "adopted-job", "adopted-service", "successes"])
+@pytest.mark.parametrize(
+    "name", ["kinds", "halted", "learning", "adopted-job", "adopted-service", "successes", "paused"]
+)
 def test_no_child_is_created_changed_or_deleted(start: Start, name: str) -> None:
     fleet = start(name)
     before = children(fleet.cluster)
@@ -137,6 +141,15 @@ def test_a_halt_lasts_until_a_user_runs_the_command_that_the_earlier_version_has
     fleet.until(lambda: "crash" in str(fleet.workers().get("edge-1")), 60)
 
 
+def test_a_paused_site_still_counts_as_serving_and_is_updated_after_its_pause(start: Start) -> None:
+    fleet = start("paused")
+    fleet.pass_time(20)
+    assert "2 serving" in fleet.condition("RolledOut")["message"]
+    fleet.annotate(world.JI, "site-0", PAUSED, None)
+    fleet.ship("v2")
+    fleet.until(lambda: models(fleet) == ["v2", "v2"], 200)
+
+
 def test_a_held_deployment_gets_its_replicas_back(start: Start) -> None:
     fleet = start("held")
     assert fleet.cluster.all(world.DEPLOYMENT)[0]["spec"]["replicas"] == 2
@@ -176,29 +189,52 @@ def test_a_learning_job_finishes_its_round_and_its_objects_keep_their_identity_o
     assert scene.ledger == ledger
 
 
-def test_the_deployment_that_an_earlier_manager_has_recorded_is_repaired_before_a_new_worker_starts(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
+@pytest.fixture
+def deployed(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> LearningScene:
+    """A job whose recorded deployment has left a damaged copy, and a manager that has not started yet."""
     scene = LearningScene(monkeypatch.setattr)
     scene.cluster = world.Cluster(objects=sample("deployed-original"))
     scene.manager = world.HandManager(scene.cluster, [incremental_learning.setup], recorder=scene.recorder)
-    scene.disk, copy = tmp_path, node_files.deploy(tmp_path, "/output/train/1/model.pb", "/models/deployed.pb")
+    scene.disk = tmp_path
+    node_files.deploy(tmp_path, ORIGINAL, COPY)
+    return scene
+
+
+def start_worker(scene: LearningScene) -> None:
     scene.restart_manager()
     scene.until(lambda: "a-inference-0" in scene.pods(), 60)
-    assert copy.read_bytes() == node_files.TRAINED
+    assert scene.state() == "Train/Waiting"
+
+
+def test_the_deployment_that_an_earlier_manager_has_recorded_is_repaired_before_a_new_worker_starts(
+    deployed: LearningScene, tmp_path: Path
+) -> None:
+    start_worker(deployed)
+    assert (tmp_path / COPY.lstrip("/")).read_bytes() == node_files.TRAINED
 
 
 def test_a_file_that_a_user_has_put_in_the_place_of_an_earlier_deployment_is_left_alone(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+    deployed: LearningScene, tmp_path: Path
 ) -> None:
-    scene = LearningScene(monkeypatch.setattr)
-    scene.cluster = world.Cluster(objects=sample("deployed-original"))
-    scene.manager = world.HandManager(scene.cluster, [incremental_learning.setup], recorder=scene.recorder)
-    scene.disk, copy = tmp_path, node_files.deploy(tmp_path, "/output/train/1/model.pb", "/models/deployed.pb")
-    copy.write_bytes(node_files.OLD)
-    scene.restart_manager()
-    scene.until(lambda: "a-inference-0" in scene.pods(), 60)
-    assert (copy.read_bytes(), scene.state()) == (node_files.OLD, "Train/Waiting")
+    copy = node_files.write(tmp_path, COPY, node_files.OLD)
+    start_worker(deployed)
+    assert copy.read_bytes() == node_files.OLD
+
+
+def test_a_trained_file_that_is_being_written_again_does_not_cut_the_copy(
+    deployed: LearningScene, tmp_path: Path
+) -> None:
+    copy = node_files.write(tmp_path, COPY, node_files.TRAINED)
+    os.utime(node_files.write(tmp_path, ORIGINAL, node_files.TRAINED[:5]), (0, copy.stat().st_mtime + 60))
+    start_worker(deployed)
+    assert copy.read_bytes() == node_files.TRAINED
+
+
+def test_a_file_to_which_a_user_has_pointed_the_model_is_left_alone(deployed: LearningScene, tmp_path: Path) -> None:
+    mine = node_files.write(tmp_path, "/models/mine.pb", node_files.DAMAGED)
+    deployed.cluster.patch(world.MODEL, "model", {"spec": {"url": "/models/mine.pb"}})
+    start_worker(deployed)
+    assert mine.read_bytes() == node_files.DAMAGED
 
 
 def test_a_deployment_that_an_earlier_manager_has_left_unconfirmed_is_checked(
