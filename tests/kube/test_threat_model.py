@@ -236,13 +236,43 @@ def tenant(new_tenant: NewTenant) -> Tenant:
     return new_tenant()
 
 
+CLAIMS = {
+    "author_uses_own_namespace": "**can** run any image on any node",
+    "pod_security_applies_to_workers": "**can** run a privileged container",
+    "references_stay_in_namespace": "cannot use a Secret, Model or Dataset of another namespace",
+    "manager_has_own_namespace": "cannot get the manager's permissions",
+    "accounts_are_reserved": "cannot use a service account that is named",
+    "template_paths_are_checked": "cannot use a [forbidden host path]",
+    "url_paths_are_checked": "cannot use such a path in a Model",
+    "forbidden_paths_reach_no_node": "cannot have such a path sent",
+    "only_allowed_directories_are_mounted": "cannot mount a forbidden parent directory",
+    "namespaces_share_a_node": "cannot block other namespaces",
+    "node_gets_only_its_keys": "**can** read the objects that it is sent",
+    "node_can_report_false_metrics": "**can** put false counts and metrics",
+    "node_cannot_pose_as_another": "cannot connect as another node",
+    "revoked_node_gets_no_new_keys": "cannot stay connected once it is [revoked]",
+    "node_reports_only_on_its_objects": "cannot report on an object that is not assigned",
+    "node_cannot_report_the_stage_of_another_node": "cannot start or end a waiting [stage]",
+    "reported_locations_follow_from_spec": "cannot make a worker mount or download",
+    "reported_locations_are_not_expanded": "cannot leak a worker's secrets",
+    "status_page_shows_no_keys": "**can** read the metrics",
+    "anonymous_clients_get_no_keys": "**can** connect and report",
+    "anonymous_clients_are_refused": "cannot otherwise connect as a node",
+    "silent_connections_are_closed": "cannot keep a silent connection open",
+}
+"""For each test, the beginning of its claim, in the order of the page."""
+
+
 def test_the_page_and_the_tests_agree() -> None:
-    claims = re.findall(r"^- (?:\*\*can\*\*|cannot) ", (ROOT / "docs/sedna/security.md").read_text(), re.MULTILINE)
+    page = (ROOT / "docs/sedna/security.md").read_text()
+    claims = re.findall(r"^- ((?:\*\*can\*\*|cannot) .*)", page, re.MULTILINE)
+    for claim, beginning in zip(claims, CLAIMS.values(), strict=True):
+        assert claim.startswith(beginning)
     agent_rows = re.findall(r"`(agent_\w+)`", (ROOT / "docs/qrm/reference.md").read_text())
     agent_tests = re.findall(r"def test_(agent_\w+)", (ROOT / "tests/kube/test_eviction.py").read_text())
     assert set(agent_rows) == set(agent_tests)
     tests = {name.removeprefix("test_") for name in globals() if name.startswith("test_")}
-    assert len(claims) == len(tests - {"the_page_and_the_tests_agree"})
+    assert set(CLAIMS) == tests - {"the_page_and_the_tests_agree"}
     assert {*job_specs(), "Model", "Dataset"} == set(KINDS)
 
 
