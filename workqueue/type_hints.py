@@ -38,7 +38,10 @@ def field_hints(cls: type) -> dict[str, Any]:
 
 
 def return_hint(function: Callable[..., Any]) -> Any:
-    """Return the hint for a function's result, or `Any` if it has none. This is much faster than `signature`."""
+    """Return the return annotation of a function, or `Any` if the function has no such annotation.
+
+    Use this function if you do not need the parameters, because `signature` is much slower.
+    """
     return get_annotations(function, format=Format.FORWARDREF).get("return", Any)
 
 

@@ -46,7 +46,10 @@ class IncrementalLearningJobSpec(Base, frozen=True, kw_only=True):
 
     @property
     def ignores_hot_update(self) -> bool:
-        """Whether the spec asks for hot updates, but keeps its files on the node, where they could be damaged."""
+        """Whether `hotUpdateEnabled` is ignored because `outputDir` is on the node.
+
+        The local controller overwrites the model without truncating it, so a running worker could load a damaged file.
+        """
         return bool(self.deploy_spec.model.hot_update_enabled) and self.output_dir.startswith("/")
 
     @property

@@ -62,10 +62,10 @@ class EdgeSink(Protocol):
         return None
 
     def note_obstacle(self, owner: Key, reason: str) -> None:
-        """Say why the objects of a job or Dataset could not be claimed. Thread-safe.
+        """Record why a job or Dataset cannot be sent to its node, such as an incomplete Secret. Thread-safe.
 
         :param owner: the job or Dataset.
-        :param reason: what `withheld` returns until the next `claim`.
+        :param reason: the message that `withheld` returns until `claim` is next called for this owner.
         """
         return
 

@@ -1,4 +1,7 @@
-"""Rate limits on the work that clients can cause in the manager. The docstring of the package lists the limits."""
+"""Rate limiters that keep edge nodes and workers from overloading the manager.
+
+See `pysedna.sedna.edge` for the list of all limits.
+"""
 
 import logging
 import time

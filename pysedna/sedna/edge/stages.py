@@ -28,7 +28,10 @@ WAITING, READY, STARTING, RUNNING, COMPLETED, FAILED = (
 AT_WORK = (STARTING, RUNNING)
 DEVICES = "device_soc_versions"
 PREVIOUS = "previous"
-"""A key in the data of Deploy/Ready until the deployment is confirmed. Its value is the `deployed_at` from before."""
+"""A key that marks the data of Deploy/Ready until the deployed model has passed its check.
+
+The value is the time of the previous deployment, or None if there was none.
+"""
 
 _FITS = {READY: (WAITING,), COMPLETED: AT_WORK, FAILED: (WAITING, *AT_WORK)}
 """Maps each condition type that a node can report to the types that are allowed to precede it.
@@ -132,14 +135,18 @@ def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now:
 
 
 def deployed_at(conditions: Sequence[Condition]) -> str | None:
-    """Return the time of the last deployment that is confirmed, or None if the conditions show none."""
+    """Return the time of the last deployment, or None. A deployment counts only once it has passed its check."""
     ready = newest(conditions, DEPLOY, READY) or {}
     time = data_of(ready).get(PREVIOUS, ready.get("lastTransitionTime"))
     return None if time is None else str(time)
 
 
 def as_unconfirmed(before: Sequence[Condition], after: Sequence[Condition]) -> Sequence[Condition]:
-    """Return the conditions after a report, with `PREVIOUS` if it is about a deployment from the node's disk."""
+    """Mark a newly reported deployment with `PREVIOUS` if its files are on the node, and so have to be checked.
+
+    :param before: the job's conditions before the report.
+    :param after: the job's conditions with the report.
+    """
     data = data_of(after[-1])
     if state(after) != (DEPLOY, READY) or not str((data.get("store") or {}).get("outputDir")).startswith("/"):
         return after

@@ -30,14 +30,12 @@ from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 
 HOT_UPDATE_VOLUME = "sedna-model-hot-update-volume"
 HOT_UPDATE_MOUNT = "/model-hot-update"
+_NEVER_WRITTEN = "no_hot_updates.json"  # see `_was_deployed_cold`
 
 
 def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
     """Add the controllers of IncrementalLearningJobs to a manager. `sink` receives the messages for edge nodes."""
     return add_learning_controllers(manager, INCREMENTAL_LEARNING, options=options, sink=sink)
-
-
-_NEVER_WRITTEN = "no_hot_updates.json"
 
 
 def workers(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> list[Worker]:
@@ -99,10 +97,12 @@ def _inference(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> Wor
 
 
 def _was_deployed_cold(job: Job[IncrementalLearningJobSpec]) -> bool:
-    """Return whether the last deployment was no hot update.
+    """Return whether the job has deployed a model without a hot update since its last hot update.
 
-    Even if hot updates have no effect, a worker keeps its variables for them, which its program may require. Its pod
-    stays the same until such a deployment. The next pod must not find the announcement of an earlier hot update.
+    If the manager ignores `hotUpdateEnabled`, the worker still gets the variables for hot updates, because its program
+    may require them. Until the first deployment without a hot update, the variables stay unchanged, so that an upgrade
+    of the manager restarts no worker. Afterwards they name a file that never exists, so that a new worker does not load
+    the model of an earlier hot update.
     """
     hot = stages.newest(job.conditions, stages.DEPLOY, stages.RUNNING) or {}
     return (deployment_of(job) or "") > str(hot.get("lastTransitionTime", ""))

@@ -170,7 +170,10 @@ def is_note(condition: Condition) -> bool:
 
 
 def _references(part: object, kind: str) -> Iterator[str]:
-    """Yield the names in the fields of a spec that end in `kind`, as `model` and `initialModel` do."""
+    """Yield the names of the Models or Datasets that a spec refers to.
+
+    A reference is a field whose name ends with `kind`. For "model", examples are `model` and `initialModel`.
+    """
     if isinstance(part, Mapping):
         for field, value in part.items():
             if field.lower().endswith(kind) and isinstance(value, Mapping) and value.get("name"):

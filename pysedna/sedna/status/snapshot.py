@@ -97,7 +97,7 @@ class Round(_Value, frozen=True):
     :param failures: how often this round has failed.
     :param failure: the condition of the most recent failure.
     :param poll_period: the seconds between a running inference worker's checks for a new model (a hot update).
-    :param samples: how many new samples the Dataset has and how many the training needs, while it has too few.
+    :param samples: while the training waits for samples, the number of new samples and the number that it needs.
     """
 
     stage: str

@@ -37,19 +37,26 @@ def reference_of(url: str) -> str:
 
 
 def volume_and_mount(number: int, reference: str) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return the volume and the mount for a worker's first, second or later image."""
+    """Return an image volume for a Model, and the read-only mount of that volume.
+
+    :param number: the position of the Model among the worker's Models that are images, starting at 0.
+    :param reference: the image to pull.
+    """
     name = f"{_VOLUME}{number}"
     mount = {"name": name, "mountPath": f"{_MOUNTS}/{number}", "readOnly": True}
     return {"name": name, "image": {"reference": reference}}, mount
 
 
 def is_unsupported_by_runtime(container_status: Mapping[str, Any]) -> bool:
-    """Return whether containerd has taken an image volume for a host path without a name, as versions before 2.1 do."""
+    """Return whether a container cannot start because its node's containerd does not support image volumes.
+
+    Before version 2.1, containerd treats an image volume as a host path that is empty, and fails to create that path.
+    """
     return 'failed to mkdir ""' in str(mapping_at(container_status, "state", "waiting").get("message"))
 
 
 def mounts_a_model(pod_spec: Mapping[str, Any]) -> bool:
-    """Return whether a pod has the image volume of a Model."""
+    """Return whether a pod spec has an image volume that the manager has added for a Model."""
     return any(
         str(each.get("name")).startswith(_VOLUME) and each.get("image") for each in mappings_in(pod_spec, "volumes")
     )

@@ -83,7 +83,10 @@ class StorageLocation:
 
 @dataclass(frozen=True, slots=True)
 class Storage:
-    """The volumes, init containers and Secrets for images to add to a pod, and the additions to each container."""
+    """What a pod needs in order to reach its Models and Datasets.
+
+    The pod gets `volumes`, `init_containers` and `pull_secrets`. Each container gets `mounts` and `environment`.
+    """
 
     volumes: Sequence[dict[str, Any]] = ()
     mounts: Sequence[dict[str, Any]] = ()
@@ -92,7 +95,7 @@ class Storage:
     pull_secrets: Sequence[str] = ()
 
     def with_pull_secrets(self, pod_spec: Mapping[str, Any]) -> dict[str, Any]:
-        """Return a pod spec with the Secrets that its kubelet needs to pull the images of Models."""
+        """Return a copy of a pod spec, with `pull_secrets` added to its `imagePullSecrets`."""
         given = mappings_in(pod_spec, "imagePullSecrets")
         added = [{"name": name} for name in self.pull_secrets if {"name": name} not in given]
         return {**pod_spec, **({"imagePullSecrets": [*given, *added]} if added else {})}
@@ -126,7 +129,7 @@ class _Location:
 
     :param host_path: the path on the node to mount. Unless `is_directory` is set, the path might be a file.
     :param download: how the data gets into the pod before the worker starts.
-    :param image: the volume and the mount of an image.
+    :param image: for a Model that is an image, the image volume and its mount.
     """
 
     path: str

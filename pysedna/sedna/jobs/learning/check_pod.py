@@ -1,6 +1,7 @@
-"""Builds the pod that checks and repairs the files which a deployment has copied, and reads its verdict. Does no I/O.
+"""The *check pod*, which compares a deployed model file with the trained file, and repairs the deployed file.
 
-The module `deployments` says why the files need that. To the rest of the manager, the pod is a download pod.
+This module builds the pod's manifest, and reads the result from the pod's status. It does no I/O. The module
+`deployments` explains why the check is necessary. The rest of the manager treats the check pod as a download pod.
 """
 
 import posixpath
@@ -19,11 +20,12 @@ from pysedna.sedna.jobs.children.workload import Workload
 
 _NAME = "sedna-repair"
 _NODE = "/node"
-# The exit codes for a file of the Model that is unchanged, and for one that is neither the old nor the new model.
+# Exit codes of the pod. NOT_COPIED: the Model's file was left as it was. DAMAGED: the repair has failed, so the file is
+# neither the old nor the new model.
 NOT_COPIED, DAMAGED = 3, 4
 # The program is an argument and not a module, because a node may have an older image under the same tag.
-# After a deployment has ended, a user may have put another file at the Model's path, and the original may be half
-# rewritten. So the program then only cuts a copy that begins with an older original.
+# Once the stage Deploy has ended, a user may have replaced the copy, or a new training may be rewriting the original.
+# So the program then only truncates the copy, and only if the copy begins with the original and is not older than it.
 _PROGRAM = f"""\
 import os, shutil, signal, sys
 signal.signal(signal.SIGTERM, lambda number, frame: sys.exit(128 + number))  # process 1 would ignore it
@@ -42,9 +44,12 @@ def repair(original, copy):
     if is_whole and os.path.getsize(copy) == size:
         return 0, ""
     if not IS_DEPLOYING and (not is_whole or os.path.getmtime(original) > os.path.getmtime(copy)):
-        return {NOT_COPIED}, "one of the files has changed"
+        return {NOT_COPIED}, "one of the files has changed since the deployment"
     try:
-        os.truncate(copy, size) if is_whole else shutil.copyfile(original, copy)
+        if is_whole:
+            os.truncate(copy, size)
+        else:
+            shutil.copyfile(original, copy)
     except OSError as error:
         return {DAMAGED}, "the copy is damaged, and user %d cannot repair it: %s" % (os.getuid(), error.strerror)
     return 0, ""
@@ -71,7 +76,7 @@ _AS_ROOT = {
 
 
 def check_pod_name(job: Job[Any], deployment: object) -> str:
-    """Return the name of the pod for one deployment, which any JSON value can identify."""
+    """Return the name of a check pod. `deployment` is a JSON value that identifies the deployment to check."""
     return download_pod_name(f"{job.name}-deploy", deployment)
 
 
@@ -87,9 +92,10 @@ def check_pod(
     as_root: bool,
     requests: Requests = None,
 ) -> dict[str, Any]:
-    """Return the pod that checks each pair of an original and its copy on a node.
+    """Return the manifest of a check pod.
 
-    :param inference: the worker whose account, tolerations and resources the pod gets.
+    :param inference: the inference worker. The pod gets its service account, tolerations and resources.
+    :param copies: pairs of paths on the node: a trained file (the original), and the deployed copy of that file.
     :param is_deploying: if True, the pod also completes a copy that the local controller has left unfinished.
     :param as_root: if False, the pod has the worker's user, which can normally check a file but not repair it.
     """
@@ -114,7 +120,7 @@ def check_pod(
 
 
 def finding_of(pod: Object, exit_code: int) -> str:
-    """Return what the pod has said when it last exited with this code, or "" if it has not."""
+    """Return the message of the check if its last run has ended with `exit_code`, and otherwise an empty string."""
     for status in (pod.get("status") or {}).get("initContainerStatuses") or ():
         ended = mapping_at(status, "state", "terminated") or mapping_at(status, "lastState", "terminated")
         if status.get("name") == _NAME and ended.get("exitCode") == exit_code:

@@ -1,4 +1,4 @@
-"""Confirms that the model which an incremental learning job deploys has arrived. The only I/O is dry-run requests.
+"""Checks that an incremental learning job has really deployed the trained model. The only I/O is dry-run requests.
 
 A local controller deploys a model by copying the trained file, the *original*, to the path of a Model. If both files
 are on the node, it does not truncate the target, so the copy of a smaller model ends with bytes of the old model. It
@@ -6,11 +6,11 @@ also reports success if the copy fails, as for a directory. So a pod on that nod
 `check_pod`). If nothing was copied, the round fails. If a copy is damaged and cannot be repaired, as on a full disk,
 the round waits and no new worker starts, while the pod keeps trying.
 
-Two keys in the data of the condition Deploy/Ready track this:
+The state of the check is stored under two keys in the data of the condition Deploy/Ready:
 
 - `originals` lists the copies that have yet to be checked. It is emptied as soon as the pod has a verdict.
-- `previous` is there until the check has passed. Meanwhile, and after a failed check, the job's worker and the Model's
-  status remain those of the previous deployment (see `stages.deployed_at`).
+- `previous` is removed when the check has passed. While the key exists, the manager neither replaces the inference
+  worker nor updates the Model's status (see `stages.deployed_at`).
 
 A LifelongLearningJob needs none of this: it deploys a pickle file, and pickle ignores bytes after the end of its data.
 """
@@ -38,7 +38,7 @@ ORIGINALS = "originals"
 
 
 def with_check(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
-    """Return the snapshot with the pod that checks the last deployment and with its verdict, if a check is due."""
+    """Add the check pod and its result to the snapshot, if the last deployment has yet to be checked."""
     job, found, observed = snapshot.job, snapshot.references, snapshot.observed
     copies = _unchecked_copies(job, found)
     if not copies or not isinstance(dataset := found.datasets.get(job.spec.dataset.name), Dataset):
@@ -59,7 +59,7 @@ def with_check(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
         reason = CHECKING_MODEL if step.wait.reason == DOWNLOADING else step.wait.reason
         problem = Problem(reason, f"the deployed model has yet to be checked: {step.wait.message}")
     before = snapshot.replacements
-    # A worker that started now could load a file that is about to be repaired.
+    # Do not create a missing inference pod during the check, because that pod could load the model before the repair.
     is_due = problem is not None and problem.reason in (CHECKING_MODEL, MODEL_DAMAGED)
     waits = {inference.name} - observed.of(POD).keys() if is_due else set()
     after = replace(
@@ -72,7 +72,7 @@ def with_check(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
 
 
 def recorded(snapshot: JobSnapshot, conditions: Sequence[Condition]) -> Sequence[Condition]:
-    """Return the conditions with the copies that a new deployment has made, or with the verdict on these copies."""
+    """Update `originals` and `previous` in the conditions, when a check becomes due and when it has ended."""
     deployment, check = _deployment(conditions), snapshot.copy_check
     data = data_of(deployment)
     if check is not None and check.problem is None:
@@ -113,7 +113,7 @@ def _unchecked_copies(job: Job[Any], found: ResolvedReferences) -> list[tuple[st
 
 
 def _find_originals(job: Job[Any], found: ResolvedReferences) -> dict[str, str]:
-    """Return the path of the original for each Model that the current round overwrites, by a hash of the Model."""
+    """Return the paths of the trained files that this round deploys. Each key is the `_identity` of a Model."""
     spec: IncrementalLearningJobSpec = job.spec
     trained = models_of(newest(job.conditions, stages.TRAIN, stages.COMPLETED), "output")
     models = [

@@ -64,7 +64,7 @@ class RoundInputs:
     - `failure`: why the worker of the current stage has failed.
     - `unfit`: why a result of this round cannot be used.
     - `hot_update`: whether the inference worker loads a new model while it runs.
-    - `ignores_hot_update`: whether the spec asks for that in vain.
+    - `ignores_hot_update`: whether the spec enables hot updates, but the manager does not use them.
     - `unconfirmed`: whether the files of the deployment have yet to pass their check.
     """
 
@@ -98,7 +98,8 @@ def step(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequ
         return _prepare(conditions, inputs, now)
     if type in stages.AT_WORK and stage != stages.DEPLOY:
         return _watch(conditions, inputs, now)
-    if type in stages.AT_WORK and inputs.ignores_hot_update:  # another manager has begun one, so nothing is copied yet
+    if type in stages.AT_WORK and inputs.ignores_hot_update:
+        # An earlier manager has begun a hot update, which does not copy the model. Start the stage again without one.
         return put(conditions, stage, stages.WAITING, now)
     # In Deploy/Starting and Deploy/Running, the job waits for the inference worker to report that it has loaded the new
     # model. The worker sends that report only if hot updates are enabled. Sedna's Global Manager can leave a job in

@@ -51,9 +51,13 @@ def _has_succeeded(container: Mapping[str, Any]) -> bool:
 
 
 def _is_reboot(pod: Object, ended: Mapping[str, Any]) -> bool:
-    """Return whether a reboot explains the restarts of a container, in which the kubelet also counts reboots.
+    """Return whether a reboot of the node explains a container's restart count, which includes reboots.
 
-    The container has vanished, or its pod was set up again: after its last run, or just before a long last run.
+    A reboot explains the count in these cases:
+
+    - The container has vanished, as after a power cut.
+    - The pod's sandbox was created after the container's last run, so the reboot has ended that run.
+    - The sandbox was created just before a long last run, so the end of that run is the first failure since the reboot.
     """
     conditions = (pod.get("status") or {}).get("conditions") or ()
     set_up = [each.get("lastTransitionTime") for each in conditions if each.get("type") == "PodReadyToStartContainers"]

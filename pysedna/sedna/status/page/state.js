@@ -8,7 +8,7 @@ const isIn = (job, name) => name === (job.problems.length ? "attention" : job.st
 const collator = new Intl.Collator(undefined, { numeric: true });
 
 let state = null; // as the manager sent it
-let jobs = []; // sorted; each with its `problems`, the `nodes` of its workers, and `words` to search in, and the `names` that select it exactly
+let jobs = []; // sorted; each with its `problems`, the `nodes` of its workers, `words` to search in, and `names` for an exact match
 let jobById = new Map();
 let answered = 0; // when the manager last answered
 let failing = ""; // why it does not answer now

@@ -77,7 +77,7 @@ def pod_beside(
     volumes: Sequence[Mapping[str, Any]],
     requests: Requests,
 ) -> dict[str, Any]:
-    """Return a download pod with these containers and volumes, and with the other settings of a worker."""
+    """Return a download pod with the given containers and volumes. Its other settings are copied from `workload`."""
     spec, metadata = workload.template["spec"], workload.template.get("metadata") or {}
     own_labels = {**(metadata.get("labels") or {}), **labels.selector(job, WORKER_TYPE)}
     return {
@@ -124,12 +124,19 @@ def _needs_object(variable: Mapping[str, Any]) -> bool:
 
 
 def download_pod_name(workload: str, identity: object) -> str:
-    """Return the name of a download pod for the workload with this name. `identity` is any JSON value."""
+    """Return the name of a download pod.
+
+    :param workload: the name of the workload that the pod belongs to.
+    :param identity: a JSON value that tells the workload's download pods apart. The name ends with its hash.
+    """
     return name_prefix(workload) + labels.spec_hash(identity)[:_HASH_LENGTH]
 
 
 def name_prefix(workload: str) -> str:
-    """Return how the names of a workload's download pods begin. A pod's name is its host name, and must be short."""
+    """Return the common prefix of the names of a workload's download pods.
+
+    A pod's name is also its host name, which can have at most 63 characters. So a long workload name is shortened.
+    """
     room = LABEL_LIMIT - len(_INFIX) - _HASH_LENGTH
     if len(workload) > room:
         workload = f"{workload[: room - _HASH_LENGTH - 1].rstrip('.')}-{labels.spec_hash(workload)[:_HASH_LENGTH]}"

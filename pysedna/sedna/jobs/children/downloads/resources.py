@@ -31,7 +31,7 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], user: Cach
 
 
 def like_worker(container: Mapping[str, Any], pod_spec: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a container of the downloader's image with the security context and the resources of a worker."""
+    """Return a container that runs the downloader's image, with the worker's security context and resources added."""
     # Copy the settings of the worker's container that has the highest memory limit. The memory limit of a sidecar
     # container may be too low for a download.
     main = max(
@@ -79,15 +79,16 @@ def with_requests(container: Mapping[str, Any], requests: Requests) -> dict[str,
 
 
 def pod_resources(pod_spec: Mapping[str, Any], requests: Requests) -> dict[str, Any]:
-    """Return the field `resources` for the spec of a download pod, if the worker has resources for its whole pod.
+    """Return the pod-level `resources` of a download pod, or an empty dict if the worker has no pod-level resources.
 
-    A quota then admits the worker although its containers have no limits.
+    A quota that requires limits admits such a worker although its containers have none. The download pod copies the
+    pod-level limits, so that the quota admits the download pod too.
     """
     found = with_resources_of(pod_spec, {})
     if not found or requests is None:
         return found
     small = with_requests(found, requests)["resources"]
-    # Without requests of its own, the pod requests what its containers do.
+    # If the pod has no pod-level requests, Kubernetes uses the sum of the containers' requests.
     return {"resources": {"limits": small["limits"]} if "limits" in small else small}
 
 
