@@ -79,18 +79,22 @@ def test_the_test_on_the_page_passes() -> None:
 def test_the_config_map_with_the_number_of_pods_is_created_and_repaired() -> None:
     shown: dict[str, Any] = {}
     exec(COUNTER, shown)
-    client, queue = FakeClient(), WorkQueue[str]()
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "default", "name": "web"}}
+    client, queue = FakeClient(pod), WorkQueue[str]()
     config_maps = client.resource(CONFIG_MAP)
     with SharedInformerFactory(client) as factory:
         reconcile = shown["count_pods"](client, factory, queue)
         factory.wait_for_sync(timeout=60)
         for _ in range(2):
             reconcile("default")
-        assert (config_maps.get("default/pods")["data"], queue.get(timeout=60)) == ({"count": "0"}, "default")
+        assert (config_maps.get("default/pods")["data"], queue.get(timeout=60)) == ({"count": "1"}, "default")
         edited = config_maps.patch("default/pods", {"data": {"other": "1"}})
         factory.informer(CONFIG_MAP, field_selector="metadata.name=pods").wait_for(edited, timeout=60)
         reconcile("default")
-        assert config_maps.get("default/pods")["data"] == {"count": "0"}
+        assert config_maps.get("default/pods")["data"] == {"count": "1"}
+        client.clear_actions()
+        reconcile("deleted")  # the API server would reject a write to this namespace forever
+        assert not client.writes
 
 
 def test_a_standby_continues_the_work_with_the_permissions_of_the_role() -> None:
