@@ -28,9 +28,9 @@ WAITING, READY, STARTING, RUNNING, COMPLETED, FAILED = (
 AT_WORK = (STARTING, RUNNING)
 DEVICES = "device_soc_versions"
 PREVIOUS = "previous"
-"""A key that marks the data of Deploy/Ready until the deployed model has passed its check.
+"""The key under which the condition Deploy/Ready stores the time of the previous deployment, or None for the first.
 
-The value is the time of the previous deployment, or None if there was none.
+The manager removes this key from the condition's data when the new model has passed its check.
 """
 
 _FITS = {READY: (WAITING,), COMPLETED: AT_WORK, FAILED: (WAITING, *AT_WORK)}
@@ -142,7 +142,9 @@ def deployed_at(conditions: Sequence[Condition]) -> str | None:
 
 
 def as_unconfirmed(before: Sequence[Condition], after: Sequence[Condition]) -> Sequence[Condition]:
-    """Mark a newly reported deployment with `PREVIOUS` if its files are on the node, and so have to be checked.
+    """Return the conditions after a report, with the key `PREVIOUS` added to a new deployment.
+
+    The key is added only if `outputDir` is on the node, because only such deployments are checked.
 
     :param before: the job's conditions before the report.
     :param after: the job's conditions with the report.

@@ -25,7 +25,8 @@ _NODE = "/node"
 NOT_COPIED, DAMAGED = 3, 4
 # The program is an argument and not a module, because a node may have an older image under the same tag.
 # Once the stage Deploy has ended, a user may have replaced the copy, or a new training may be rewriting the original.
-# So the program then only truncates the copy, and only if the copy begins with the original and is not older than it.
+# So a late check never overwrites the copy. It truncates the copy only if the copy starts with the original's bytes,
+# and the original has not been modified since the copy was made.
 _PROGRAM = f"""\
 import os, shutil, signal, sys
 signal.signal(signal.SIGTERM, lambda number, frame: sys.exit(128 + number))  # process 1 would ignore it

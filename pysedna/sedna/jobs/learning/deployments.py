@@ -38,7 +38,7 @@ ORIGINALS = "originals"
 
 
 def with_check(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
-    """Add the check pod and its result to the snapshot, if the last deployment has yet to be checked."""
+    """Return the snapshot with the check pod and its result added, if the last deployment has yet to be checked."""
     job, found, observed = snapshot.job, snapshot.references, snapshot.observed
     copies = _unchecked_copies(job, found)
     if not copies or not isinstance(dataset := found.datasets.get(job.spec.dataset.name), Dataset):
@@ -72,7 +72,7 @@ def with_check(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
 
 
 def recorded(snapshot: JobSnapshot, conditions: Sequence[Condition]) -> Sequence[Condition]:
-    """Update `originals` and `previous` in the conditions, when a check becomes due and when it has ended."""
+    """Return the conditions with `originals` and `previous` updated. They change when a check begins or ends."""
     deployment, check = _deployment(conditions), snapshot.copy_check
     data = data_of(deployment)
     if check is not None and check.problem is None:
