@@ -1,9 +1,10 @@
-"""A stage waits for a custom child whose controller has not written a status yet."""
+"""A custom child is not ready before its controller has written a status."""
 
 import pytest
 
 from pysedna.testing import FakeClient
-from tests.controller.children.apps import ANYTHING, MAP, App, child, condition, definition, job
+from tests.controller.children.apps import ANYTHING, APP, MAP, App, child, condition, definition, job, naming
+from tests.controller.children.program import Programs
 
 CLUSTER = ("ray.example.com/v1", "Cluster")
 
@@ -52,8 +53,28 @@ def test_a_status_that_the_crd_fills_in_does_not_start_the_next_stage(default):
     assert app.get(MAP) is None
 
 
-@pytest.mark.parametrize("empty_stages", [[], [[]]])
-def test_a_child_of_the_last_stage_needs_no_status(empty_stages):
+@pytest.mark.parametrize("subresource", [True, False])
+def test_the_owner_is_ready_only_when_a_child_of_the_last_stage_has_a_status(subresource):
+    with Programs((app := new_app(subresource=subresource)).client) as programs:
+        programs.start(APP, naming([child(MAP)], [child(CLUSTER)]), owns=[MAP, CLUSTER])
+        for number in range(3):  # the later reconciles reuse what the first has found out about the child
+            app.edit(APP, {"spec": {"number": number}})
+            programs.settle(1)
+            assert condition(app.get())["status"] == str(not subresource)
+
+        app.edit(CLUSTER, {"status": {"state": "running"}}, subresource="status" if subresource else None)
+        programs.settle(1)
+        assert condition(app.get())["status"] == "True"
+
+
+def test_the_result_of_apply_children_is_not_ready_before_the_child_has_a_status():
+    def reconcile(obj, context):
+        context.apply_children([child(MAP)] if context.apply_children([child(CLUSTER)], prune=False).ready else [])
+
     app = new_app()
-    app.apply([child(MAP)], [child(CLUSTER)], *empty_stages)
-    assert condition(app.get())["status"] == "True"
+    app.reconcile(reconcile, MAP, CLUSTER)
+    assert app.get(MAP) is None
+
+    app.edit(CLUSTER, {"status": {"state": "running"}}, subresource="status")
+    app.reconcile(reconcile, MAP, CLUSTER)
+    assert app.get(MAP)

@@ -19,7 +19,7 @@ import msgspec
 from informers import Object
 from pysedna.controller.children.model import tracking
 from pysedna.controller.children.model.pause import is_paused
-from pysedna.controller.children.model.readiness import Readiness, readiness
+from pysedna.controller.children.model.readiness import Readiness, child_readiness
 from pysedna.controller.children.model.tracking import ChildId, Owner
 from pysedna.controller.children.rules.retention import keep_annotations
 from pysedna.controller.loop.watching.watches import Owns
@@ -76,7 +76,7 @@ class Examiner:
         if found is None or found.obj is not child:
             is_listed = tracking.relation(child, self._owner()) in tracking.LISTED
             keep = keep_annotations(child)
-            found = Finding(child, ChildId.of(child), is_listed, is_paused(child), readiness(child), keep)
+            found = Finding(child, ChildId.of(child), is_listed, is_paused(child), child_readiness(child), keep)
         self.current.by_uid[child.uid] = found
         return found
 

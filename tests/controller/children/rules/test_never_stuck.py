@@ -395,7 +395,7 @@ def test_a_definition_and_its_object_are_installed_from_one_list(app: App) -> No
     kind = new_kind()
 
     def is_ready() -> bool:
-        app.apply([child(kind, spec={}), definition(kind)])
+        app.apply([child(kind, spec={}), definition(kind, subresource=False)])
         return bool(condition(app.get())["status"] == "True")
 
     eventually(is_ready)
