@@ -1,7 +1,8 @@
 """Adds the rules of one kind to the steps of a reconcile, and may send requests for them.
 
 - `hooks`: `KindRules`, the hooks that the top layer calls for every kind. To add a kind, subclass it and list it below.
-- `job`: not running a completed Job again, its TTL, and the Jobs that a cleanup waits for.
+- `task`: the Jobs, Pods and custom objects that a cleanup waits for.
+- `job`: not running a completed Job again, and its TTL.
 - `secret`: stringData, noticing changed values without a digest, and the warning about a lost generated Secret.
 - `stateful_set`: growing volumes, and replacing a StatefulSet without losing its claims or pods.
 
@@ -14,6 +15,7 @@ from pysedna.controller.children.kinds.hooks import KindRules
 from pysedna.controller.children.kinds.job import JobRules
 from pysedna.controller.children.kinds.secret import SecretRules
 from pysedna.controller.children.kinds.stateful_set.steps import StatefulSetRules
+from pysedna.controller.children.kinds.task import TaskRules, is_task
 
 SPECIAL_KINDS: Mapping[tuple[str, str], type[KindRules]] = {
     ("", "Secret"): SecretRules,
@@ -24,4 +26,4 @@ SPECIAL_KINDS: Mapping[tuple[str, str], type[KindRules]] = {
 
 def rules_for(group: str, kind: str) -> type[KindRules]:
     """Return the rules for a kind of children."""
-    return SPECIAL_KINDS.get((group, kind), KindRules)
+    return SPECIAL_KINDS.get((group, kind)) or (TaskRules if is_task(group, kind) else KindRules)
