@@ -11,11 +11,13 @@ from pysedna.controller.children.rules.retention import Stored
 
 
 class PruningPlan(NamedTuple):
-    """What happens to the children that are no longer desired. A child in neither list is pruned later."""
+    """What happens to the children that are no longer desired. A child in no list is pruned later."""
 
     delete: Sequence[Stored] = ()
     left: Sequence[Stored] = ()
     """The children that we keep and report to the user, such as PersistentVolumeClaims."""
+    held_back: Sequence[ChildId] = ()
+    """The children that have to wait because the write of a desired child has failed."""
 
 
 _NOTHING = PruningPlan()
@@ -36,7 +38,7 @@ def plan_pruning(
         entry for a kind but lacks the uid of a child, the reconcile function has not seen that child. Such a child is
         not deleted, and the next reconcile decides about it
     :param ending: matters only if the owner is being deleted, and its `finalize` function has applied children
-    :param only_obstacles: delete only the children that block the write of a desired child
+    :param only_obstacles: whether a stage is waiting for an earlier stage, see `retention.deletable_now`
     """
     if not (undesired := [stored[child] for child in stored if child not in desired]):
         return _NOTHING
@@ -54,4 +56,6 @@ def plan_pruning(
     delete = retention.deletable_now(
         obsolete, unwritten, only_obstacles=only_obstacles, keep_data=is_leaving, existing=existing
     )
-    return PruningPlan(split_off_orphans(ending, owner, delete)[0], left)
+    waiting = {child.id for child in obsolete if not child.obj.deletion_timestamp} - {child.id for child in delete}
+    held_back = sorted(waiting) if any(each.error for each in unwritten) else []
+    return PruningPlan(split_off_orphans(ending, owner, delete)[0], left, held_back)

@@ -65,7 +65,7 @@ class FailureLog:
             attempt.log.log(level, "reconcile interrupted: %s", error)
             return
         secrets = attempt.seen_secrets.values()
-        message = attempt.seen_secrets.redact(describe_exception(error))
+        message = attempt.seen_secrets.redact("; ".join([describe_exception(error), *getattr(error, "__notes__", ())]))
         with self._lock:
             self.count += 1
             self.last_error, self._failing[key] = message, _Failure(self.count, message, decision.terminal)

@@ -165,6 +165,7 @@ def test_a_child_with_data_stays_until_every_desired_child_has_been_written(exis
         pytest.param("taken/login", ["other/login"], True, id="one of several copies"),
         pytest.param("taken/login", [], False, id="the only child moves"),
         pytest.param("taken/login", ["other/token"], False, id="another Secret is no copy"),
+        pytest.param("taken/token", [], True, id="an unrelated Secret"),
         pytest.param("old/renamed", ["other/login"], False, id="a copy gets a new name"),
     ],
 )
