@@ -5,14 +5,20 @@ import threading
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
+from contextlib import closing
+from functools import partial
+from http.client import HTTPConnection
 
 import pytest
 
 from pysedna.controller.errors import AddressUnavailable
 from pysedna.controller.loop.reporting.metrics import CollectorRegistry, ControllerMetrics
-from pysedna.controller.manager.health import Check, HealthServer, answer
+from pysedna.controller.manager import health
+from pysedna.controller.manager.health import Check, HealthServer
 from pysedna.serving.addresses import family_of, parse_address
 from pysedna.serving.connections import MAX_HEADER_BYTES, Limits
+
+answer = partial(health.answer, explains=True)
 
 
 def ok() -> None:
@@ -146,6 +152,24 @@ def test_health_checks_are_served_over_http(server: HealthServer) -> None:
     assert get(server, "/readyz")[0] == 500
     assert get(server, "/nothing")[0] == 404
     assert get(server, "/healthz", "HEAD") == (200, "text/plain; charset=utf-8", "")
+
+
+@pytest.mark.parametrize("path", ["/readyz", "/readyz/caches?verbose"])
+@pytest.mark.parametrize(
+    ("peer", "public_pages", "explains"),
+    [("127.0.0.1", False, True), ("127.0.0.6", False, False), ("127.0.0.6", True, True)],
+)
+def test_the_reason_of_a_failed_check_is_shown_only_to_clients_that_may_see_pages(path, peer, public_pages, explains):
+    server = HealthServer("127.0.0.1:0", groups(caches=broken), CollectorRegistry(), public_pages=public_pages)
+    server.start()
+    try:
+        with closing(HTTPConnection(server.address, source_address=(peer, 0))) as client:
+            client.request("GET", path)
+            reply = client.getresponse()
+            text = reply.read().decode()
+    finally:
+        server.stop()
+    assert (reply.status, "[-]caches failed" in text, "no answer" in text) == (500, True, explains)
 
 
 def test_metrics_are_served_and_start_at_zero(server: HealthServer) -> None:
