@@ -14,6 +14,15 @@ TRAITS: Mapping[tuple[str, str], Sequence[str]] = {
     for api_version, kind, *words in map(str.split, Path(__file__).with_suffix(".txt").read_text().splitlines())
 }
 """Maps (apiVersion, kind) to the properties of a built-in kind, such as "cluster" (its scope) and "short_names=cm"."""
+_BUILT_IN_GROUPS = frozenset(api_version.rpartition("/")[0] for api_version, _ in TRAITS)
+
+
+def is_custom_group(group: str) -> bool:
+    """Return whether an API group is a custom group, rather than a group that the API server has built in.
+
+    The suffix ".k8s.io" does not tell, because the kinds of the Gateway API, for example, are defined by CRDs.
+    """
+    return "." in group and group not in _BUILT_IN_GROUPS
 
 
 def plural_of(kind: str) -> str:

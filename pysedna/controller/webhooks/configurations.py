@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from informers import GroupVersionKind, Json, kind_of
-from pysedna.controller.children.model.order import is_custom_group
+from informers.objects import is_custom_group
 from pysedna.controller.webhooks.webhook import Webhook
 
 API_VERSION = "admissionregistration.k8s.io/v1"

@@ -59,6 +59,4 @@ def test_ready_and_the_error_name_a_child_that_is_held_back(programs, desire, su
     assert desire([at(successor)]) == {"production/jane"}
     programs.settle(60)
     for message in (ready_message(programs), caplog.messages[-1]):
-        assert message.endswith(
-            "[403 Forbidden]; meanwhile, these children are not pruned: Secret production/jane"
-        )
+        assert message.endswith("[403 Forbidden]; meanwhile, these children are not pruned: Secret production/jane")

@@ -19,10 +19,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from informers import Json, Object
+from informers.objects import is_custom_group
 from pysedna.controller.children.kinds.hooks import KindRules
 from pysedna.controller.children.model import tracking
 from pysedna.controller.children.model.desired import Desired
-from pysedna.controller.children.model.order import is_custom_group
 from pysedna.controller.children.model.result import Outcome
 from pysedna.controller.children.model.tracking import OF_FINALIZE, ChildId
 from pysedna.controller.children.requests.client import ChildClient

@@ -8,7 +8,7 @@ import enum
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from informers.objects import TRAITS
+from informers.objects import is_custom_group
 from pysedna.controller.children.model.tracking import ChildId
 
 CRD = ("apiextensions.k8s.io", "CustomResourceDefinition")
@@ -32,15 +32,6 @@ _KINDS = {
     "ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration",
 }
 _WAVES = {kind: wave for wave, kinds in _KINDS.items() for kind in kinds.split()}
-_BUILT_IN_GROUPS = frozenset(api_version.rpartition("/")[0] for api_version, _ in TRAITS)
-
-
-def is_custom_group(group: str) -> bool:
-    """Return whether an API group is a custom group, rather than a group that the API server has built in.
-
-    The suffix ".k8s.io" does not tell, because the kinds of the Gateway API, for example, are defined by CRDs.
-    """
-    return "." in group and group not in _BUILT_IN_GROUPS
 
 
 def defined_kind(crd: Mapping[str, Any]) -> tuple[str, str] | None:

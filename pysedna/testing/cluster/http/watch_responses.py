@@ -63,10 +63,10 @@ class Hub:
             wakeup.cancel_alarm()
 
     def on_commit(self, event: Event) -> None:
-        """Wake the watches of the resource that changed. If a CRD was deleted, end the watches of its kind."""
+        """Wake the watches of the resource that changed. If a CRD was changed or deleted, end its kind's watches."""
         for wakeup in self._watchers.get(event.resource.qualified, ()):
             wakeup.event.set()
-        if event.type == "DELETED" and event.resource.kind == "CustomResourceDefinition":
+        if event.resource.kind == "CustomResourceDefinition" and _ends_definition(event):
             self.end(event.stored.key.name)
 
     def end(self, resource: str | None = None, *, drop: bool = False) -> None:
@@ -76,6 +76,12 @@ class Hub:
                 for wakeup in wakeups:
                     wakeup.ended, wakeup.dropped = True, drop
                     wakeup.event.set()
+
+
+def _ends_definition(event: Event) -> bool:
+    """Return whether an event deletes a CRD, or replaces its spec."""
+    old = event.previous
+    return event.type == "DELETED" or (old is not None and old.object["spec"] != event.stored.object["spec"])
 
 
 async def stream(
