@@ -18,7 +18,8 @@ from pysedna.cli.manager_options import subdomain
 from pysedna.cli.operator.controller_module import ControllerModule, ModuleLocation, file_or_module
 
 if TYPE_CHECKING:
-    from pysedna.controller.diff.changes import Change, FieldChange
+    from pysedna.controller.children.rules.differences import FieldChange
+    from pysedna.controller.diff.changes import Change
     from pysedna.controller.diff.dry_run import DryRun
     from pysedna.controller.diff.report import Preview, Summary
     from pysedna.controller.diff.runner import Target

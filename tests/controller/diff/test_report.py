@@ -9,8 +9,9 @@ from informers import ObjectKey
 from informers.redaction import redact
 from pysedna.cli.operator.diff import render
 from pysedna.controller.children.model.tracking import ChildId
+from pysedna.controller.children.rules.differences import FieldChange, differences
 from pysedna.controller.children.rules.fields import after_apply
-from pysedna.controller.diff.changes import Change, FieldChange, change_of, differences
+from pysedna.controller.diff.changes import Change, change_of
 from pysedna.controller.diff.effects import Effect
 from pysedna.controller.diff.recording import RecordedObject
 from pysedna.controller.diff.report import Preview, by_harm, group, summarize
