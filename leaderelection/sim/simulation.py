@@ -27,7 +27,7 @@ class SimConfig(Config):
     """The durations of a simulation, in ticks of one simulated second.
 
     Unsafe durations are accepted, so that you can see what they lead to. The method `safe` returns whether the
-    durations are safe.
+    durations are safe. A simulation has no jitter and no request timeout, so it rejects these two settings.
     """
 
     lease_duration: int = 15
@@ -40,6 +40,8 @@ class SimConfig(Config):
             value = getattr(self, name)
             if type(value) is not int or value < 1:
                 raise ElectionConfigError(f"{name} must be an integer of at least 1, not {value!r}")
+        if self.jitter or self.request_timeout is not None:
+            raise ElectionConfigError("jitter and request_timeout have no effect in a simulation: leave them out")
 
 
 class _Store:

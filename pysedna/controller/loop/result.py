@@ -36,7 +36,7 @@ class Result:
 
     :param requeue_after: seconds until the key is reconciled again, unless a change comes earlier. 0 means at once, and
         None means at the next change
-    :param priority: the priority of the next reconcile. None keeps the current priority
+    :param priority: the priority of the reconcile that `requeue_after` asks for. None keeps the current priority
     :raises ValueError: `requeue_after` is negative or not finite
     """
 

@@ -292,6 +292,8 @@ def test_repeated_faults_have_no_effect(verb: str) -> None:
         (lambda s: s.set_clock("c1", rate=0), "must be above 0, not 0"),
         (lambda s: s.tick(-1), "n must be at least 0, not -1"),
         (lambda s: SimConfig(lease_duration=0), "lease_duration must be an integer of at least 1, not 0"),
+        (lambda s: SimConfig(jitter=1.2), "no effect"),
+        (lambda s: SimConfig(request_timeout=3), "no effect"),
         (lambda s: Simulation(SimConfig(), "c1", "c1"), "unique"),
     ],
 )

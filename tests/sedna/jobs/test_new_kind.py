@@ -57,6 +57,18 @@ def test_a_kind_that_lists_one_worker_gets_its_child_and_its_status(
     assert {field: stored[field] for field in status} == status
 
 
+def test_replicas_are_rejected_for_a_worker_that_runs_as_one_pod() -> None:
+    def three(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Worker]:
+        return [replace(worker, replicas=3) for worker in workers(job, options)]
+
+    kind = JobKind(name=world.FL[1], spec=FederatedLearningJobSpec, lifecycle=RunsToCompletion(), workers=three)
+    cluster = world.Cluster()
+    manager = world.HandManager(cluster, [partial(add_job_controller, kind=kind)], recorder=FakeRecorder())
+    cluster.create({**make.federated_manifest(), "metadata": {"name": "defects", "namespace": "ns"}})
+    world.settle(cluster, manager)
+    assert "replicas and autoscaling have no effect" in str(cluster.find(world.FL, "defects")["status"])
+
+
 @pytest.mark.parametrize(("error", "is_public"), [(TerminalError, True), (ValueError, False)])
 def test_the_text_of_an_error_of_workers_is_in_the_status_or_else_in_the_log(
     error: type[Exception], is_public: bool, caplog: pytest.LogCaptureFixture

@@ -8,7 +8,8 @@ import pytest
 
 from informers import ConnectionReset, ExpiredError
 from informers.objects.views import Json
-from pysedna.testing.cluster import ClusterNotRunningError, LocalCluster, StartError, StateFileError
+from pysedna.testing.cluster import ClusterNotRunningError, LocalCluster, ProcessOptions, StartError, StateFileError
+from pysedna.testing.node_options import NodeOptions
 from tests.support.widgets import widget
 
 
@@ -95,6 +96,15 @@ def test_clients_of_a_cluster_that_another_one_replaces_notice_it() -> None:
         maps = new.client.resource("v1", "ConfigMap")
         with pytest.raises(ExpiredError), maps.watch(resource_version=version) as stream:
             next(stream)
+
+
+@pytest.mark.parametrize(
+    "options",
+    [{"process_options": ProcessOptions(allow_root=True)}, {"node_options": NodeOptions(), "controllers": False}],
+)
+def test_options_that_would_have_no_effect_are_rejected(options: Any) -> None:
+    with pytest.raises(ValueError, match="no effect"):
+        LocalCluster(**options)
 
 
 @pytest.mark.parametrize("nodes", [["A B"], [""], ["n1", "n1"], ["n" * 64], "node-1"])

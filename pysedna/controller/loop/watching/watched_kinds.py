@@ -57,7 +57,10 @@ class WatchedKinds:
         if not isinstance(watch.map, NamedBy):
             return watch
         via = watch.map.via and self.bind(watch.map.via, own, all_keys)
-        referrers = via or own
+        referrers, field = via or own, watch.map.field
+        if referrers.metadata_only and isinstance(field, str) and not field.removeprefix(".").startswith("metadata."):
+            kind = kind_of(referrers.kind).kind
+            raise ValueError(f"named_by cannot read {field}, because the cache of {kind} has metadata_only=True")
         model = referrers.kind if isinstance(referrers.kind, type) else Object
         return replace(watch, map=watch.map.bind(self.informer(referrers), model, referrers.map))
 

@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from informers import GroupVersionKind
+from informers.kinds import POD
 from informers.redaction import redact, redact_record
 from informers.support import checked
 from pysedna.controller import ControllerError
@@ -14,7 +15,7 @@ from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children.downloads.containers import DOWNLOADER_IMAGE
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
-from pysedna.sedna.jobs.children.worker import Worker, check_workers
+from pysedna.sedna.jobs.children.worker import Worker, check_single_pods, check_workers
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle
 
 _log = logging.getLogger(__name__)
@@ -84,6 +85,8 @@ class JobKind[S: Base]:
         try:
             workers = self.workers(job, options)
             check_workers(workers)
+            if self.lifecycle.workload_kind == POD:
+                check_single_pods(workers)
         except Exception as error:  # noqa: BLE001 - a plug-in may raise anything
             message = public_message(error, ControllerError)
             level = logging.DEBUG if str(error) in message else logging.WARNING  # warn if the status hides the text

@@ -8,12 +8,12 @@ import pytest
 
 from informers import ConflictError, ForbiddenError, Object, ObjectKey
 from informers.errors import RequestTimeout
-from pysedna.controller import Cancelled, Context, FailedWrite, TemporaryError
+from pysedna.controller import Cancelled, Context, FailedWrite, Result, TemporaryError
 from pysedna.controller.children.model.failed_write import Request
 from pysedna.controller.children.model.tracking import ChildId, Owner
 from pysedna.controller.children.state.retries import Retries
 from pysedna.controller.loop.client.request_pool import one_by_one
-from pysedna.testing import FakeClient
+from pysedna.testing import FakeClient, reconcile_once
 from tests.controller.children.apps import APP, JOB, MAP, SECRET, App, Json, child, condition, job, naming
 from tests.controller.children.program import Programs
 from workqueue.testing import FakeClock
@@ -224,3 +224,14 @@ def test_ready_reports_a_deletion_that_admission_rejects_with_a_conflict() -> No
     with pytest.raises(ConflictError):
         app.reconcile(naming([]), MAP)
     assert "it is in use" in condition(app.get())["message"]
+
+
+def test_the_earlier_retry_of_a_write_keeps_the_priority_of_the_result() -> None:
+    def reconcile(obj: Json, context: Context) -> Result:
+        context.apply_children([child(MAP)], check=False)
+        return Result(requeue_after=3600, priority=7)
+
+    app = App(client := FakeClient(kinds=[APP]))
+    client.fail_next("patch", "ConfigMap", ConflictError("another client was faster"))
+    result = reconcile_once(lambda m: m.reconciler(APP, reconcile, owns=[MAP], add_on=False), client, app.key)
+    assert (result.requeue_after < 3600, result.priority) == (True, 7)
