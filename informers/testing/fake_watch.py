@@ -146,6 +146,19 @@ class FakeWatch(WatchStream):
                 batch.append(self._events.popleft())
             return batch
 
+    def poll(self) -> list[WatchEvent] | None:
+        """See `WatchStream.poll`. A watch that is read in this way does not time out."""
+        with self._condition:
+            if self.half_open and not self._closed:
+                return []
+            batch = []
+            while self._events and not self._stalled() and self._pause() is None:
+                batch.append(self._events.popleft())
+            is_held_up = self._error is not None if self._stalled() else bool(self._events)
+            if batch or is_held_up or not self._ended:
+                return batch
+            return self.read_batch() or None  # does not wait, because the watch has ended
+
     def _pause(self) -> float | None:
         """Return the number of seconds to delay the next event, or None if it can be delivered now."""
         if not self.slow:
