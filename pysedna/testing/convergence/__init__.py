@@ -20,7 +20,8 @@ The modules, from the highest level to the lowest:
 - The module `simulation` plays the steps of one run. After each step, `runner` lets everything converge, `disturbances`
   damages objects, and `violations` checks the result. The module `writes` injects faults into writes, and `trace`
   records what happens.
-- The module `process` holds the controllers of a run, and the modules `world` and `worlds` hold its clusters. The
+- The module `process` holds the controllers of a run: those of a manager in `manager_process`, or those without one in
+  `parts_process` and `worker`. Through `connection`, they reach the clusters in the modules `world` and `worlds`. The
   module `outside` intercepts calls to outside systems, and the module `logged` intercepts logged exceptions.
-- The modules `scenario` and `coverage` define the data types.
+- The modules `parts`, `scenario` and `coverage` define the data types.
 """

@@ -341,7 +341,8 @@ class Explorer:
                 has_written = restarted.step_records[-1].trace != step_record.trace
                 if has_written and not restarted.violation and search.judge(restarted, reference):
                     lines = difference(restarted.step_records[step], step_record, ())
-                    text = "the change is missed: is there a watch for it? (- after a restart, + in this run)"
+                    listener = "a watch" if run.scenario.has_manager else "a handler"
+                    text = f"the change is missed: is there {listener} for it? (- after a restart, + in this run)"
                     raise report(run, Problem(step, "\n".join([text, *lines])))
         changed, created = run.step_records[2], self._create_directly(base)
         comparisons = [(created, run.step_records[3])]

@@ -1,13 +1,19 @@
 """`Runner`: lets the tested controllers and the cluster's own controllers act in turn, until nothing changes."""
 
 from collections import Counter
+from collections.abc import Hashable
 from contextlib import suppress
+from typing import Any
 
-from informers import InformersError, ObjectKey
+from informers import InformersError
 from informers.support import describe_exception
-from pysedna.controller import Cancelled, Controller, TemporaryError, TerminalError
+from pysedna.controller import Cancelled, TemporaryError, TerminalError
 from pysedna.testing.convergence import states
-from pysedna.testing.convergence.process import Crash, Process, user_line
+from pysedna.testing.convergence.connection import Crash
+from pysedna.testing.convergence.manager_process import ManagerProcess
+from pysedna.testing.convergence.parts import Parts
+from pysedna.testing.convergence.parts_process import PartsProcess
+from pysedna.testing.convergence.process import Actor, Process, user_line
 from pysedna.testing.convergence.scenario import Scenario, Violation
 from pysedna.testing.convergence.trace import Trace
 from pysedna.testing.convergence.world import Record, SimulatedClock
@@ -52,9 +58,14 @@ class Runner:
             if record.manifest and not record.creator and record.kind in kinds
         ]
 
-    def _start(self) -> Process:
+    def _start(self) -> Process[Any]:
         self._trace.run.cost += _START_COST
-        return Process(self._scenario, self._writes.connect(), self._clock, self._writes.run_wave)
+        setup, connection = self._scenario.setup, self._writes.connect()
+        if not isinstance(setup, Parts):
+            return ManagerProcess(setup, self._scenario, connection, self._clock, self._writes.run_wave)
+        process = PartsProcess(setup, connection, self._clock, self._trace.line)
+        self._trace.run.turns.update({each.name: 0 for each in process.controllers if each.function is not None})
+        return process
 
     def restart(self, *, waits: bool = True) -> None:
         """Replace the process. With `waits`, the cluster converges while no process runs."""
@@ -83,7 +94,7 @@ class Runner:
 
     def work(self, quiet: float) -> None:
         """Reconcile until nothing has changed for `quiet` seconds, or for `LAG_SECONDS` while a cache lags."""
-        counts: Counter[tuple[str, ObjectKey]] = Counter()
+        counts: Counter[tuple[str, Hashable]] = Counter()
         stale = counts.copy()
         version, changed = self._worlds.version(), self._clock.now()
         while not self.process.connection.lag or max(stale.values(), default=0) < _LAG_RECONCILES:
@@ -115,12 +126,13 @@ class Runner:
         """Return the time on the simulated clock at which the controller or a pod acts next without any other cause."""
         return min(self.process.next_due(), self._clock.now() + self._worlds.until_next_change())
 
-    def _reconcile(self, controller: Controller, key: ObjectKey) -> None:
+    def _reconcile(self, controller: Actor, key: Hashable) -> None:
         before = self.process.errors.get((controller.name, key))
         with self._trace.reconciling(controller, key), suppress(Crash):
             error = self.process.reconcile(controller, key)
             if error is not None and repr(error) != repr(before):
-                self._trace.line(f"raises {describe_exception(error)}  ({user_line(controller, error)})")
+                if self._scenario.has_manager:  # a `Worker` reports its errors together with the fate of their keys
+                    self._trace.line(f"raises {describe_exception(error)}  ({user_line(controller, error)})")
                 if not isinstance(error, _EXPECTED):
                     self._trace.note(error)
         self._clock.advance(_TICK)

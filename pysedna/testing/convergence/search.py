@@ -85,9 +85,12 @@ class Search:
         for line, (step, error, loses_events) in () if self.skips("exception") else run.exceptions.items():
             text = f"{describe_exception(error)} ({line})"
             if loses_events and not faults:
-                problem = Problem(step, f"a watch has lost an event, because a function raised {text}")
+                loser = "a watch" if scenario.has_manager else "a handler"
+                problem = Problem(step, f"{loser} has lost an event, because a function raised {text}")
                 raise report(run, problem, 'If no such object can exist, pass skip=["exception"].') from error
-            advice = 'A reconcile can raise TerminalError or TemporaryError instead. Or pass skip=["exception"].'
+            advice = 'If that is harmless, pass skip=["exception"].'
+            if scenario.has_manager:
+                advice = 'A reconcile can raise TerminalError or TemporaryError instead. Or pass skip=["exception"].'
             self.warnings.setdefault(line, f"{run.step_records[step].title}: the controller raised {text}. {advice}")
         return run
 
@@ -264,5 +267,6 @@ def _generalize(reference: ScenarioRun, second: ScenarioRun) -> None:
         if step_record.state is not None and other.state is not None:
             step_record.state = states.generalize(step_record.state, other.state)
     if problem := problem_of(second, reference):
-        advice = "Two runs without faults differ. Is there state outside of setup, such as a global variable?"
+        start = "setup" if reference.scenario.has_manager else "build"
+        advice = f"Two runs without faults differ. Is there state outside of {start}, such as a global variable?"
         raise report(second, problem, advice)

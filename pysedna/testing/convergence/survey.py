@@ -4,13 +4,14 @@ import re
 from collections.abc import Sequence
 
 from informers import Object, kind_of
-from pysedna.controller import Controller, Owns, readiness
+from pysedna.controller import Owns, readiness
 from pysedna.controller.children.model.tracking import CONTROLLER, OWNER_UID, ChildId
 from pysedna.controller.children.rules.retention import Retention, Stored
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.reconciler.status import is_stalled
 from pysedna.testing.apiserver import workloads
 from pysedna.testing.convergence import states
+from pysedna.testing.convergence.process import Actor
 from pysedna.testing.convergence.scenario import StepRecord
 from pysedna.testing.convergence.world import Record, World
 
@@ -57,7 +58,7 @@ def is_updated(child: Record) -> bool:
     return (owns := _declaration(child)) is None or owns.update
 
 
-def is_left(child: Record, world: World, running: Sequence[Controller]) -> bool:
+def is_left(child: Record, world: World, running: Sequence[Actor]) -> bool:
     """Return whether the child still exists but is no longer desired. No controller repairs such a child."""
     obj = Object.from_dict(child.obj)
     owner = world.records.get(obj.annotations.get(OWNER_UID, ""))

@@ -2,12 +2,12 @@
 
 from collections.abc import Sequence
 
-from informers import NotFoundError
+from informers import InformersError, NotFoundError
 from informers.support import describe_exception
 from pysedna.controller import TemporaryError, TerminalError
 from pysedna.testing.convergence import states, survey
 from pysedna.testing.convergence.runner import Runner
-from pysedna.testing.convergence.scenario import Violation
+from pysedna.testing.convergence.scenario import MISTAKES, Violation
 from pysedna.testing.convergence.trace import Trace
 from pysedna.testing.convergence.world import Record, World
 from pysedna.testing.convergence.worlds import Worlds
@@ -18,9 +18,12 @@ def check_errors(trace: Trace, runner: Runner) -> None:
     tolerated = TemporaryError, TerminalError, *trace.run.scenario.tolerated
     for (name, key), error in runner.process.errors.items():
         waits = isinstance(error, NotFoundError) and not trace.is_last_step
-        if not waits and not isinstance(error, tolerated):
+        # Without a manager, there is no TerminalError, so a controller rejects a spec with an exception of its own.
+        is_own = not trace.run.scenario.has_manager and not isinstance(error, (InformersError, *MISTAKES))
+        if not (waits or is_own or isinstance(error, tolerated)):
             text = f"{name} keeps failing for {key} with {describe_exception(error)}"
             raise Violation(f"the controller does not converge: {text}") from error
+    runner.process.check_at_rest()
 
 
 def check_orphans(orphans: Sequence[Record], world: World) -> None:

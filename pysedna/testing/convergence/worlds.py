@@ -5,7 +5,7 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 
 from informers.rest import Request
-from pysedna.testing.convergence.process import Connection
+from pysedna.testing.convergence.connection import Connection
 from pysedna.testing.convergence.scenario import Scenario, StepRecord
 from pysedna.testing.convergence.world import Record, SimulatedClock, World
 from pysedna.testing.fake.client import FakeClient, backend_of

@@ -9,10 +9,10 @@ from operator import itemgetter
 from informers import ApiError, InvalidError, ObjectKey, RequestTimeout, ServiceUnavailableError
 from informers.rest import Request
 from informers.support import describe_exception
-from pysedna.controller import Controller
 from pysedna.controller.loop.client.request_pool import Task, one_by_one
 from pysedna.testing.convergence import states
-from pysedna.testing.convergence.process import Connection, Crash
+from pysedna.testing.convergence.connection import Connection, Crash
+from pysedna.testing.convergence.process import Actor
 from pysedna.testing.convergence.scenario import Scenario, Violation
 from pysedna.testing.convergence.trace import Trace
 from pysedna.testing.convergence.world import Record, World
@@ -25,7 +25,7 @@ class Writes:
     def __init__(self, scenario: Scenario, worlds: Worlds, trace: Trace) -> None:
         self._scenario, self._worlds, self._world, self._trace = scenario, worlds, worlds.own, trace
         # The writes that a fault has delayed. Each entry has the number of the step after which the write arrives.
-        self.late: list[tuple[int, World, Controller | None, Request]] = []
+        self.late: list[tuple[int, World, Actor | None, Request]] = []
         self.audited: list[tuple[World, Record]] = []  # where the "other-writer" fault has added a condition
         self.invalid: list[Exception] = []  # the error of the last write, if the server rejected it as invalid
         self._alone = False  # whether the process crashes after its next write; see `run_wave`
@@ -119,7 +119,7 @@ class Writes:
     def _delay(self, world: World, request: Request, step: int) -> None:
         insort(self.late, (step, world, self._trace.controller, request), key=itemgetter(0))
 
-    def send(self, world: World, request: Request, controller: Controller | None) -> bytes:
+    def send(self, world: World, request: Request, controller: Actor | None) -> bytes:
         """Let a write reach the server, and check the invariant of the scenario."""
         world.writer = controller, request.body or b"{}"
         self.invalid = []

@@ -24,7 +24,8 @@ from informers.rest.request import Request
 from pysedna.controller import Controller
 from pysedna.controller.loop.client.request_pool import one_by_one
 from pysedna.testing.apiserver.store import Event
-from pysedna.testing.convergence.process import Connection, Crash, Process
+from pysedna.testing.convergence.connection import Connection, Crash
+from pysedna.testing.convergence.manager_process import ManagerProcess
 from pysedna.testing.convergence.scenario import Scenario, StepRecord
 from pysedna.testing.convergence.world import SimulatedClock, World
 from tests.controller.children.programs import APP, KINDS, LINES, Json, Program, definition, name_of, settings_of
@@ -106,7 +107,7 @@ class Cluster(RuleBasedStateMachine):
         self.world = World(self.scenario, self.clock, [StepRecord("")])
         self.world.server.listeners.append(self.observe)
         self.programs: dict[str, Program] = {}
-        self.processes: dict[str, Process] = {}
+        self.processes: dict[str, ManagerProcess] = {}
         self.objects: dict[str, Json] = {}  # by uid
         self.origins: dict[str, Origin] = {}  # by uid
         self.endings: dict[str, str] = {}  # how each App was deleted, by uid
@@ -444,7 +445,9 @@ class Cluster(RuleBasedStateMachine):
         self.doubtful.update(map(uid_of, self.unrecorded_deletions()))
         scenario, connection = replace(self.scenario, setup=program.setup), Connection(self.world.server, self.write)
         self.programs[program.name] = program
-        self.processes[program.name] = Process(scenario, connection, self.clock, one_by_one, program.name)
+        self.processes[program.name] = ManagerProcess(
+            scenario.setup, scenario, connection, self.clock, one_by_one, program.name
+        )
 
     def reconcile(self, name: str, controller: Controller, key: ObjectKey, fault: tuple[str, int] | None) -> None:
         program = self.actor = self.programs[name]

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from pysedna.sedna.jobs.rollouts.waves import MAX_UNAVAILABLE, RESUME
-from pysedna.testing.convergence.process import Crash
+from pysedna.testing.convergence.connection import Crash
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.rollouts.fleet import (
     PAUSED,
