@@ -27,8 +27,9 @@ class Connection:
         """For each kind whose cache lags, the last resource version that its watches deliver. See `states.located`."""
         self.expiries: Counter[str] = Counter()
         """How often the watches of each kind have expired. An expired watch loses its undelivered events."""
-        self.watched: set[str] = set()
-        """The kinds that the process has watched."""
+        self.reader: object = None
+        """The informer that is being stepped, if each informer of a kind has to be able to lag on its own."""
+        self._readers: dict[str, list[object]] = {}  # by the kind that they have watched
         self.is_reconciling = False
         """Whether a reconcile runs. If it waits for a lagging cache, that cache catches up."""
         self.failure: InformersError | None = None
@@ -47,6 +48,17 @@ class Connection:
     def add_member(self, secret: str, member: str, server: FakeBackend, write: Callable[[Request], bytes]) -> None:
         """Let the process reach a member cluster through a Secret. `member` is the name of the cluster in `lag`."""
         self.backends[secret] = _Backend(self, member, server, write)
+
+    def cache_names(self) -> set[str]:
+        """Return the watched kinds, and a name such as "Pod#2" for each informer of a kind that has several."""
+        shared = {kind: len(readers) for kind, readers in self._readers.items() if len(readers) > 1}
+        return {*self._readers, *(f"{kind}#{number + 1}" for kind in shared for number in range(shared[kind]))}
+
+    def names_of_watch(self, kind: str) -> tuple[str, str]:
+        """Note that `reader` watches a kind. Return the two names under which the watch can lag and expire."""
+        if self.reader not in (readers := self._readers.setdefault(kind, [])):
+            readers.append(self.reader)
+        return kind, f"{kind}#{readers.index(self.reader) + 1}"
 
     def deliverable(self) -> object:
         """Return a value that changes whenever a watch may have new events."""
@@ -73,14 +85,14 @@ class _Backend:
             raise
 
     def watch(self, request: Request, decoder: ObjectDecoder, **limits: float | None) -> WatchStream:
-        connection, kind = self._connection, located(request.info.kind, self._member)
-        expiries = connection.expiries[kind]
-        connection.watched.add(kind)
+        connection, lag = self._connection, self._connection.lag
+        kind, own = connection.names_of_watch(located(request.info.kind, self._member))
+        expiries = connection.expiries[kind] + connection.expiries[own]
 
         def up_to() -> float:
-            if connection.expiries[kind] > expiries:
+            if connection.expiries[kind] + connection.expiries[own] > expiries:
                 raise ExpiredError("too old resource version")
-            return math.inf if connection.is_reconciling else connection.lag.get(kind, math.inf)
+            return math.inf if connection.is_reconciling else min(lag.get(kind, math.inf), lag.get(own, math.inf))
 
         return _PolledStream(self._server.watch(request, decoder, **limits), up_to)
 

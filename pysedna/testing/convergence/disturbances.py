@@ -1,9 +1,13 @@
 """`Disturbances`: the faults that delete, edit or restore objects after the controllers have converged."""
 
+from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 
-from informers import ApiError
+from informers import ApiError, ObjectKey
+from pysedna.controller.loop.watching.caches import Cache
 from pysedna.testing.convergence import states, survey
+from pysedna.testing.convergence.parts_process import PartsProcess
 from pysedna.testing.convergence.runner import Runner
 from pysedna.testing.convergence.scenario import Scenario, Violation
 from pysedna.testing.convergence.trace import Trace
@@ -33,11 +37,14 @@ class Disturbances:
                 and self._trace.inject("recreate", states.title(record.obj))
             ):
                 self._recreate(record)
-        for record in world.children():
+        process, children = self._runner.process, world.children()
+        if isinstance(process, PartsProcess):  # nothing gives its children an owner, unless its author does
+            children += [each for each in world.watched_creations(process.is_cached) if each not in children]
+        for record in children:
             if not survey.is_left(record, world, self._runner.process.controllers):
                 self._disturb_child(world, record)
         for name, caches in self._runner.process.member_caches.items():
-            for record in (member := self._worlds.members[name]).watched_creations(caches):
+            for record in (member := self._worlds.members[name]).watched_creations(partial(_is_cached, caches)):
                 self._disturb_child(member, record)
         if (
             self._trace.step
@@ -55,12 +62,12 @@ class Disturbances:
             return
         resource, title = world.client.resource(record.kind), states.title(record.obj)
         with suppress(ApiError):  # the child is immutable, or another fault has removed it
-            if self._trace.inject("delete-child", title):
-                resource.delete(record.key, propagation="Background")
-                self._runner.settle()
             if survey.is_updated(record) and (patch := record.edit()) and self._trace.inject("edit-child", title):
                 self._trace.line(f"patch {title} with {patch}")
                 resource.patch(record.key, patch, field_manager="kubectl-edit")
+                self._runner.settle()
+            if self._trace.inject("delete-child", title):
+                resource.delete(record.key, propagation="Background")
                 self._runner.settle()
 
     def _recreate(self, record: Record) -> None:
@@ -79,3 +86,7 @@ class Disturbances:
         records = [record for record in self._world.records.values() if record.manifest and not record.creator]
         references = [reference for record in records for reference in record.metadata.get("ownerReferences") or ()]
         return any(reference["uid"] == owner.metadata["uid"] for reference in references)
+
+
+def _is_cached(caches: Sequence[Cache], kind: tuple[str, str], key: ObjectKey) -> bool:
+    return any(cache.kind == kind and cache.has(key) for cache in caches)

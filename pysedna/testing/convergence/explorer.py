@@ -10,10 +10,12 @@ import json
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any, NamedTuple
 
 from informers import BadRequestError, InvalidError, Json, KindNotFoundError, NotFoundError, ObjectKey, Resource
+from informers.kinds import JOB
 from informers.support import describe_exception
 from pysedna.controller import TemporaryError, TerminalError
 from pysedna.testing.apiserver.workloads import BROKEN
@@ -408,13 +410,25 @@ def _update(title: str, obj: Json) -> Step:
     def update(client: FakeClient) -> None:
         resource = _resource(client, obj)
         stored = resource.get(_key(obj)).to_dict()
-        resource.replace(obj | {name: stored[name] for name in ("metadata", "status") if name in stored})
+        edited = obj | {name: stored[name] for name in ("metadata", "status") if name in stored}
+        resource.replace(_with_selector(edited, stored) if (obj["apiVersion"], obj["kind"]) == JOB else edited)
 
     return _named(title, update)
 
 
+def _with_selector(job: Json, stored: Json) -> Json:
+    """Return a Job with the selector and the labels of its pods that the server has generated, and that must stay."""
+    labels = ("spec", "template", "metadata", "labels")
+    job = edits.put(job, {}, labels, states.value_at(stored, labels) | (states.value_at(job, labels) or {}))
+    return edits.put(job, {}, ("spec", "selector"), job["spec"].get("selector") or stored["spec"]["selector"])
+
+
 def _delete(title: str, obj: Json) -> Step:
-    return _named(title, lambda client: _resource(client, obj).delete(_key(obj)))
+    def delete(client: FakeClient) -> None:
+        with suppress(NotFoundError):  # a controller may delete the object itself, for example after its TTL
+            _resource(client, obj).delete(_key(obj))
+
+    return _named(title, delete)
 
 
 def _create_again(obj: Json) -> Step:

@@ -10,7 +10,7 @@ from functools import cached_property
 from typing import Any, cast
 from unittest import mock
 
-from informers import Client, Event, SharedInformer, SharedInformerFactory, kind_of
+from informers import Client, Event, ObjectKey, SharedInformer, SharedInformerFactory, kind_of
 from informers.record import EventBroadcaster
 from informers.rest import Backend
 from pysedna.testing.convergence.connection import Connection
@@ -99,7 +99,12 @@ class PartsProcess(Process[Worker]):
 
     def cached_kinds(self) -> set[str]:
         """See `Process`."""
-        return self.connection.watched
+        return self.connection.cache_names()
+
+    def is_cached(self, kind: tuple[str, str], key: ObjectKey) -> bool:
+        """Return whether an informer has an object."""
+        cached = (obj for informer in self._events if not informer.is_stopped() for obj in informer.lister.list())
+        return any((obj.api_version, obj.kind, obj.key) == (*kind, key) for obj in cached)
 
     def check_at_rest(self) -> None:
         """See `Process`."""
@@ -114,6 +119,7 @@ class PartsProcess(Process[Worker]):
                 events = self._events[informer] = []
                 informer.add_event_handler(on_event=events.append)
             adds = sum(worker.adds for worker in self.controllers)
+            self.connection.reader = informer
             informer.step()
             if adds == sum(worker.adds for worker in self.controllers):
                 for event in events:

@@ -168,6 +168,9 @@ class Search:
             lags = [each for each in possible if each.name == "lag" and each.target != owner and _has_effect(each, run)]
             relist = [Fault("relist", first.step, owner)]
             yield from [relist, [*relist, *lags]] if lags else [relist]
+        elif first.name == "edit-child" and not run.scenario.has_manager:
+            # A hand-written controller may remember its repair, and trust that memory more than its cache.
+            yield [first._replace(name="delete-child")]
         elif first.name == "delete-child":
             # A user has deleted a child. Delay two consecutive writes, so that they time out and reach the server
             # later. The first write recreates the child. The second write reports the first write's timeout in the
@@ -255,7 +258,7 @@ def _has_effect(fault: Fault, run: ScenarioRun) -> bool:
         return all(line.startswith("delete ") for line in step_record.inputs)
     # A cache cannot lag if nothing of its kind changes.
     changed = (states.located(obj["kind"], obj.get(states.MEMBER, "")) for obj in step_record.versions)
-    return fault.name not in ("lag", "relist") or fault.target in changed
+    return fault.name not in ("lag", "relist") or fault.target.partition("#")[0] in changed
 
 
 def _generalize(reference: ScenarioRun, second: ScenarioRun) -> None:

@@ -34,7 +34,8 @@ def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> No
             # An object is "loose" if it never had an owner, and neither the user nor a controller under test created
             # it. Some other controller must have created such an object, so it counts as kept on purpose.
             is_loose = not (record.creator or record.manifest or record.owned)
-            is_kept = is_loose or workloads.has_finished(obj) or _retention(record) is not Retention.PRUNE
+            has_finished = workloads.has_finished(obj) and not record.manifest  # the user's own Job is no leftover
+            is_kept = is_loose or has_finished or _retention(record) is not Retention.PRUNE
         if is_kept or title in step_record.shared:
             step_record.kept.add(title)
         owners = [world.records.get(each["uid"]) for each in record.metadata.get("ownerReferences") or ()]

@@ -91,6 +91,8 @@ class Registry:
     ) -> None:
         self.now = now
         self._standalone = standalone
+        self.required_namespaces: set[str] = set()
+        """The namespaces that have to exist even in a standalone registry."""
         self.kinds = Kinds()
         self.unchecked_rules: set[tuple[str, str]] = set()
         """The kind and the text of each CEL rule or pattern that was skipped in a write."""
@@ -161,7 +163,7 @@ class Registry:
         given = obj["metadata"].get("namespace")
         if given and given != namespace:
             return  # the object and the request name different namespaces; the store will report this error
-        look_up = self.store.find if self._standalone else self.store.get
+        look_up = self.store.find if self._standalone and namespace not in self.required_namespaces else self.store.get
         found = look_up(self._namespaces.resource, ObjectKey("", namespace))
         if found is not None and "deletionTimestamp" in found.object["metadata"]:
             name = obj["metadata"].get("name", "")
