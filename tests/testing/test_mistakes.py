@@ -41,7 +41,7 @@ def check(operator: mistakes.Operator, *skip: str) -> None:
 
 def test_the_docs_state_the_right_number_of_found_bugs() -> None:
     benchmarks = (DOCS / "internals/benchmarks.md").read_text()
-    assert re.findall(r"finds\s\*\*(\d+) of (\d+)\*\*", benchmarks) == [(str(len(FOUND)), str(len(BUGS)))]
+    assert re.findall(r"\| bugs found \| (\d+) of (\d+) ", benchmarks) == [(str(len(FOUND)), str(len(BUGS)))]
 
 
 @pytest.mark.parametrize("bug", FOUND, ids=name_of)
