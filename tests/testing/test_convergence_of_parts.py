@@ -11,6 +11,7 @@ import pytest
 
 from informers import ConflictError, SharedInformerFactory, Timeout
 from informers.record import EventBroadcaster
+from pysedna.controller import owner_reference
 from pysedna.testing import ConvergenceWarning, Parts, assert_converges
 from tests.testing.parts_bugs import BUGS, PORTS
 from workqueue import AsyncWorkQueue, ShutDown, WorkQueue
@@ -86,8 +87,26 @@ class GivesUp(Labels):
         return self.queue.forget(key)
 
 
-class GivesUpEarly(GivesUp):
-    retries = 1
+class GivesUpBeforeItsCacheCatchesUp(Labels):
+    """Also keeps a Secret. The Secret's arrival in the cache queues no key, so only a retry gets past AlreadyExists."""
+
+    def __init__(self, client, factory, queue):
+        super().__init__(client, factory, queue)
+        self.secrets = factory.informer("v1", "Secret")
+        self.secrets.add_event_handler(on_event=lambda event: event.new or self.on_event(event))
+
+    def sync(self, key):
+        if (found := self.informer.lister.get(key)) is None or found.deletion_timestamp:
+            return
+        if key not in self.secrets.lister:
+            metadata = {"namespace": key.namespace, "name": key.name, "ownerReferences": [owner_reference(found)]}
+            self.client.resource("v1", "Secret").create({"metadata": metadata})
+        super().sync(key)
+
+    def failed(self, key):
+        if self.queue.num_requeues(key) < 3:
+            return super().failed(key)
+        return self.queue.forget(key)
 
 
 class PassesItsErrorOn(Labels):
@@ -169,7 +188,7 @@ class HasAnAsyncQueue(IsAsync):
         return {self.queue: self.process_next}
 
 
-CORRECT = [Labels, GivesUp, GivesUpEarly, PassesItsErrorOn, Loops, Waits, HasTwoQueues, IsAsync, HasAnAsyncQueue]
+CORRECT = [Labels, GivesUp, PassesItsErrorOn, Loops, Waits, HasTwoQueues, IsAsync, HasAnAsyncQueue]
 
 
 @pytest.mark.parametrize("controller", CORRECT)
@@ -177,6 +196,10 @@ def test_a_correct_controller_passes_with_faults_at_its_writes(controller):
     threads = {*threading.enumerate()}
     assert {"crash", "rejected", "conflict", "lag", "relist", "recreate"} <= check(controller).faults.keys()
     assert {*threading.enumerate()} <= threads
+
+
+def test_a_worker_may_use_up_its_retries_while_a_cache_lags():
+    assert check(GivesUpBeforeItsCacheCatchesUp).faults["lag"]
 
 
 @pytest.mark.parametrize("controller", [Labels, Loops, HasTwoQueues, IsAsync])
