@@ -3,7 +3,7 @@
 import random
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from informers.errors import ApiError, ExpiredError, GoneError, RequestError, Timeout
 from informers.key import ObjectKey
@@ -108,12 +108,24 @@ class ObjectWait:
     def _check_time(self) -> None:
         if self._deadline.left() == 0:
             last = f"; last error: {self._failure}" if self._failure is not None else ""
-            state = "it does not exist" if self._state is None else f"it is at version {self._state.resource_version}"
             raise Timeout(
                 f"{self._description}: {self._key} did not reach the expected state within "
-                f"{self._timeout:g} s; {state}{last}"
+                f"{self._timeout:g} s; {_describe(self._state)}{last}"
             ) from self._failure
 
     def _sleep(self, seconds: float) -> None:
         self._check_time()
         time.sleep(min(limit for limit in (seconds, self._deadline.left(), self._remaining()) if limit is not None))
+
+
+def _describe(state: Object | None) -> str:
+    """Describe the object for a timeout. Its condition Ready usually says what its controller is waiting for."""
+    if state is None:
+        return "it does not exist"
+    text = f"it is at version {state.resource_version}"
+    status = state.get("status")
+    for condition in (isinstance(status, Mapping) and status.get("conditions")) or ():
+        match condition:
+            case {"type": "Ready", "status": "False", "message": message}:
+                text += f", and is not ready: {message!r}"
+    return text

@@ -265,6 +265,13 @@ def test_wait_until_reports_the_last_state_on_timeout(maps, request_time):
         maps.wait_until("ns/b", lambda obj: obj is not None, 0)
 
 
+def test_the_timeout_of_wait_until_says_why_the_object_is_not_ready(client, request_time):
+    nodes, condition = client.resource("v1", "Node"), {"type": "Ready", "status": "False", "message": "no network"}
+    nodes.create({"metadata": {"name": "a"}, "status": {"conditions": [condition]}})
+    with pytest.raises(Timeout, match="is not ready: 'no network'"):
+        nodes.wait_until("a", lambda obj: request_time.advance(599.95), 600)
+
+
 def test_wait_until_retries_transient_errors(client, maps):
     maps.create(config_map())
     client.fail_next("list", "ConfigMap", ConnectionRefused("down"))
