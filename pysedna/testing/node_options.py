@@ -22,7 +22,7 @@ class NodeOptions:
 
     :param start_seconds: seconds that a container takes to start, both at first and after a restart.
     :param run_seconds: seconds that a container runs before it exits. With None, the pod of a Job runs for one second,
-        and any other pod runs forever.
+        and so does a pod that ``finalize`` waits for. Any other pod runs forever.
     :param exit_code: the code that a container exits with after `run_seconds`.
     :param stop_seconds: seconds that a deleted pod takes to stop, unless its grace period is shorter.
     :param init_seconds: seconds that an init container runs.

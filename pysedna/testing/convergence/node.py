@@ -13,6 +13,7 @@ from collections.abc import Iterator, Sequence
 
 from informers import Json
 from informers.objects import rfc3339, unix_time
+from pysedna.controller.children.model.readiness import must_succeed
 from pysedna.testing.apiserver import workloads
 from pysedna.testing.apiserver.workloads import NODE, Move, has_finished, is_broken, is_unschedulable
 from pysedna.testing.node_options import NodeOptions
@@ -113,7 +114,7 @@ def _report(pod: Json, phase: str, state: Json, *, ready: bool = False) -> Itera
 
 def _options(pod: Json) -> NodeOptions:
     is_of_job = any(each["kind"] == "Job" for each in pod["metadata"].get("ownerReferences") or ())
-    defaults = NodeOptions(start_seconds=0, run_seconds=0 if is_of_job else None, stop_seconds=0)
+    defaults = NodeOptions(start_seconds=0, run_seconds=0 if is_of_job or must_succeed(pod) else None, stop_seconds=0)
     return defaults.for_pod(pod["metadata"].get("annotations") or {})
 
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from informers import InformersError, NotFoundError
 from informers.support import describe_exception
-from pysedna.controller import TemporaryError, TerminalError
+from pysedna.controller import TemporaryError, TerminalError, readiness
 from pysedna.testing.convergence import states, survey
 from pysedna.testing.convergence.runner import Runner
 from pysedna.testing.convergence.scenario import MISTAKES, Violation
@@ -49,8 +49,11 @@ def check_leftovers(trace: Trace, runner: Runner, worlds: Worlds, state: states.
         if "deletionTimestamp" in record.metadata:
             finalizers = record.metadata.get("finalizers")
             held = record.manifest.get("metadata", {}).get("finalizers")
-            if finalizers and finalizers != held and trace.is_last_step:
+            is_due = trace.is_last_step or (record.manifest and trace.run.scenario.name == "life")  # it is recreated
+            if finalizers and finalizers != held and is_due:
                 left.append(f"+ {states.title(record.obj)} with the finalizers {', '.join(finalizers)}")
+                if (state := readiness(record.obj | {"metadata": {}})).message:
+                    left.append(f"  {state.message}. To simulate another controller, pass others=")
         elif record.creator and record.creator.kind in gone and not record.owned and not survey.outlives(record):
             if survey.names_an_owner(record, trace.run.step_records):
                 left.append(f"+ {states.title(record.obj)}")

@@ -3,7 +3,7 @@
 import pytest
 
 from pysedna.controller import Owns
-from pysedna.testing import FakeClient
+from pysedna.testing import FakeClient, LocalCluster, assert_converges, running_manager
 from tests.controller.children.apps import (
     APP,
     DEPLOYMENT,
@@ -41,6 +41,7 @@ TASKS = {
     "a Pod": (pod("Never"), RUNNING, {"phase": "Succeeded"}),
     "a Pod that always restarts": (pod("Always"), {"phase": "Pending"}, RUNNING),
     "a custom object": (child(BACKUP), ready(False), ready(True)),
+    "a custom object with a phase": (child(BACKUP), {"phase": "running"}, {"phase": "completed"}),
     "a VolumeSnapshot": (child(SNAPSHOT), {"readyToUse": False}, {"readyToUse": True}),
 }
 each_task = pytest.mark.parametrize(("task", "unfinished", "finished"), TASKS.values(), ids=TASKS)
@@ -144,6 +145,18 @@ def test_other_children_hold_no_deletion(programs, of_reconcile, of_finalize):
     assert app.get() is None
 
 
+def test_a_child_of_reconcile_without_a_status_does_not_skip_the_code_after_a_task(programs):
+    def finalize(obj, context):
+        if context.apply_children([child(BACKUP), pod("Never")]).ready:
+            discarded.append("bucket")
+
+    app, discarded = App(programs.client), []
+    programs.start(APP, naming([child(BACKUP)]), finalize=finalize, owns=[BACKUP, POD])
+    delete(programs)
+    set_status(programs, app, pod("Never"), {"phase": "Succeeded"})
+    assert (app.get(), discarded) == (None, ["bucket"])
+
+
 def test_a_task_without_the_annotation_of_its_cleanup_holds_no_deletion(programs):
     """Earlier versions have annotated only Jobs, and their cleanups must still end after an upgrade."""
     app = App(programs.client)
@@ -170,3 +183,30 @@ def test_the_pod_of_a_task_does_not_inherit_the_annotation_of_the_cleanup(progra
     programs.start(BACKUP, run_backup, owns=[POD])
     delete(programs)
     assert "pysedna.io/created-by-finalize" not in app.get(POD).annotations
+
+
+EXAMPLE = child(APP) | {"metadata": {"namespace": "default", "name": "a"}}
+
+
+def cleaning_up_with(task):
+    return lambda manager: manager.reconciler(
+        APP, naming([]), finalize=naming([task]), owns=[kind_of(task)], add_on=False
+    )
+
+
+def test_the_pod_of_a_cleanup_succeeds_on_simulated_nodes():
+    setup = cleaning_up_with(pod("Never"))
+    assert_converges(setup, EXAMPLE, replay="life")
+    with LocalCluster() as cluster:
+        cluster.install_crds([definition()])
+        with running_manager(setup, cluster.client):
+            apps = cluster.client.resource(APP)
+            apps.create(EXAMPLE)
+            apps.wait_until("default/a", lambda app: app.finalizers, timeout=60)
+            apps.delete("default/a")
+            assert apps.wait_until("default/a", lambda app: app is None, timeout=60) is None
+
+
+def test_the_check_names_the_task_that_nothing_in_the_simulation_finishes():
+    with pytest.raises(AssertionError, match=r"Backup default/a is not ready: it has no status yet.*pass others="):
+        assert_converges(cleaning_up_with(child(BACKUP)), EXAMPLE, kinds=[definition(), definition(BACKUP)])

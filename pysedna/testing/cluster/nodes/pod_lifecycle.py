@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from informers import Json
+from pysedna.controller.children.model.readiness import must_succeed
 from pysedna.testing.cluster.nodes import containers as c
 from pysedna.testing.cluster.nodes.containers import Timestamps
 from pysedna.testing.cluster.nodes.pod_status import (
@@ -48,7 +49,7 @@ def sync_pod(
     """
     metadata, spec = pod["metadata"], pod["spec"]
     owners = [(owner["apiVersion"], owner["kind"]) for owner in metadata.get("ownerReferences") or ()]
-    if options.run_seconds is None and ("batch/v1", "Job") in owners:
+    if options.run_seconds is None and (("batch/v1", "Job") in owners or must_succeed(pod)):
         options = replace(options, run_seconds=_JOB_SECONDS)
     options = options.for_pod(metadata.get("annotations") or {})
     if is_finished(pod.get("status") or {}):
