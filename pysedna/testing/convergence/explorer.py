@@ -420,7 +420,7 @@ def _with_selector(job: Json, stored: Json) -> Json:
     """Return a Job with the selector and the labels of its pods that the server has generated, and that must stay."""
     labels = ("spec", "template", "metadata", "labels")
     job = edits.put(job, {}, labels, states.value_at(stored, labels) | (states.value_at(job, labels) or {}))
-    return edits.put(job, {}, ("spec", "selector"), job["spec"].get("selector") or stored["spec"]["selector"])
+    return job | {"spec": {"selector": stored["spec"]["selector"]} | job["spec"]}
 
 
 def _delete(title: str, obj: Json) -> Step:

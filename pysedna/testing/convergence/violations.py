@@ -52,8 +52,8 @@ def check_leftovers(trace: Trace, runner: Runner, worlds: Worlds, state: states.
             is_due = trace.is_last_step or (record.manifest and trace.run.scenario.name == "life")  # it is recreated
             if finalizers and finalizers != held and is_due:
                 left.append(f"+ {states.title(record.obj)} with the finalizers {', '.join(finalizers)}")
-                if (state := readiness(record.obj | {"metadata": {}})).message:
-                    left.append(f"  {state.message}. To simulate another controller, pass others=")
+                if reason := readiness(record.obj | {"metadata": {}}).message:  # without the deletionTimestamp
+                    left.append(f"  {reason}. To simulate another controller, pass others=")
         elif record.creator and record.creator.kind in gone and not record.owned and not survey.outlives(record):
             if survey.names_an_owner(record, trace.run.step_records):
                 left.append(f"+ {states.title(record.obj)}")
