@@ -347,7 +347,10 @@ class Cluster(RuleBasedStateMachine):
             return True
         if not isinstance(program, Program) or program.app is None or uid_of(program.app) != origin.owner:
             return False
-        return origin.part not in (*program.parts(program.app), *NOT_PRUNED) and origin.owner not in self.endings
+        # Orphaning does not touch a child without an owner reference, so no precondition can stop its pruning.
+        is_unaware = origin.part == "role" and not is_deleted(program.app)
+        is_undesired = origin.part not in (*program.parts(program.app), *NOT_PRUNED)
+        return is_undesired and (origin.owner not in self.endings or is_unaware)
 
     def judge_rest(self) -> None:
         for app in [obj for obj in self.objects.values() if obj["kind"] == "App"]:
