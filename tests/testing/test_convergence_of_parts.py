@@ -244,6 +244,22 @@ class HasATypo(GivesUp):
         return self.api.replace(found["metadata"]["colour"])
 
 
+class PassesATypoOn(PassesItsErrorOn):
+    def sync(self, key):
+        super().sync(key)
+        return self.informer.lister.get(key).name  # fails after a deletion
+
+
+class ForgetsATypoAfterItsHandler(PassesATypoOn):
+    def handle(self, key):
+        try:
+            self.sync(key)
+        except Exception:  # noqa: BLE001
+            if self.queue.num_requeues(key) < 5:
+                return self.queue.add_rate_limited(key)
+        return self.queue.forget(key)
+
+
 class RetriesFromTheCache(Labels):
     def sync(self, key):
         while True:
@@ -264,6 +280,8 @@ class HasNoHandler(Labels):
         (IsNeverDone, "has not called done for the key default/a"),
         (Dies, "the worker dies, because it does not catch ServiceUnavailableError"),
         (HasATypo, "keeps failing for default/a with KeyError"),
+        (PassesATypoOn, "keeps failing for default/a with AttributeError"),
+        (ForgetsATypoAfterItsHandler, "keeps failing for default/a with AttributeError"),
         (RetriesFromTheCache, "one reconcile keeps writing"),
         (HasNoHandler, "not checked, because no handler has ever queued a key"),
     ],
@@ -271,6 +289,31 @@ class HasNoHandler(Labels):
 def test_a_mistake_is_reported_in_the_terms_of_the_parts(controller, report):
     with pytest.raises(AssertionError, match=report):
         check(controller)
+
+
+def test_a_handler_that_runs_while_the_worker_waits_is_not_blamed():
+    class WaitsAndDoesNotForget(Waits, DoesNotForget):
+        pass
+
+    with pytest.raises(AssertionError, match="has to call forget") as failure:
+        check(WaitsAndDoesNotForget)
+    assert "no handler" not in str(failure.value)
+
+
+def test_a_report_about_the_history_shows_both_runs():
+    with pytest.raises(AssertionError, match=r"If this spec is created at once\n.*\n  the worker takes the key"):
+        check(IgnoresUpdates)
+
+
+def test_a_pool_of_workers_is_rejected():
+    class HasAPool(IsAsync):
+        async def process_next(self):
+            async with asyncio.TaskGroup() as group:
+                for _ in range(3):
+                    group.create_task(super().process_next())
+
+    with pytest.raises(ValueError, match="one worker for each queue"):
+        check(HasAPool)
 
 
 def test_an_async_test_can_check_an_async_worker():

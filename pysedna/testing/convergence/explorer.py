@@ -164,7 +164,7 @@ class Explorer:
             state = history.without_records(expected, step_record, self._search.records, earlier)
             if lines := difference(expected, replace(step_record, state=state), optional):
                 text = "the state depends on the history (- if this spec is created at once, + in this run):"
-                raise report(run, Problem(step, "\n".join([text, *lines])))
+                raise report(run, Problem(step, "\n".join([text, *lines]), expected))
 
     def _edit(self, base: Json, field: edits.EditedField) -> Iterator[Case]:
         search, coverage, name = self._search, self._search.coverage, field.name
@@ -419,8 +419,8 @@ def _update(title: str, obj: Json) -> Step:
 def _with_selector(job: Json, stored: Json) -> Json:
     """Return a Job with the selector and the labels of its pods that the server has generated, and that must stay."""
     labels = ("spec", "template", "metadata", "labels")
-    job = edits.put(job, {}, labels, states.value_at(stored, labels) | (states.value_at(job, labels) or {}))
-    return job | {"spec": {"selector": stored["spec"]["selector"]} | job["spec"]}
+    edited = edits.put(job, {}, labels, states.value_at(stored, labels) | (states.value_at(job, labels) or {}))
+    return job | {"spec": {"selector": stored["spec"]["selector"]} | edited["spec"]}
 
 
 def _delete(title: str, obj: Json) -> Step:

@@ -26,10 +26,14 @@ _HAS_FINISHED = (
 
 
 class Problem(NamedTuple):
-    """A description of what is wrong after a step. The report prints `text` after the word "Now"."""
+    """A description of what is wrong after a step. The report prints `text` after the word "Now".
+
+    `creation` is the step of another run that has created the same spec at once. That run may be the wrong one.
+    """
 
     step: int
     text: str
+    creation: StepRecord | None = None
 
 
 def problem_of(
@@ -168,6 +172,8 @@ def report(run: ScenarioRun, problem: Problem, advice: str = "") -> AssertionErr
         log = step_record.inputs if number < first else step_record.lines
         if number or log:
             lines += [step_record.title, *(f"  {line}" for line in _abridge(log))]
+    if problem.creation is not None:
+        lines += ["", "If this spec is created at once", *(f"  {line}" for line in _abridge(problem.creation.lines))]
     replay = " ".join(filter(None, [run.scenario.name, *map(str, run.faults)]))
     lines += ["", f"Now {problem.text}", "", f'To debug this run, pass replay="{replay}" and set a breakpoint.']
     if advice := advice or _advice(run, problem):

@@ -32,7 +32,7 @@ class PartsProcess(Process[Worker]):
         super().__init__(connection)
         self._parts, self._clock, self._line = parts, clock, line
         self._informers: list[SharedInformer] = []
-        self._events: dict[SharedInformer, list[Event]] = {}  # the events of the informer's current step
+        self._observed: set[SharedInformer] = set()
         self._build(WorkQueue)
         if inspect.iscoroutinefunction(self.controllers[0].function):  # only its worker shows which queue it needs
             self._build(AsyncWorkQueue)
@@ -103,7 +103,7 @@ class PartsProcess(Process[Worker]):
 
     def is_cached(self, kind: tuple[str, str], key: ObjectKey) -> bool:
         """Return whether an informer has an object."""
-        cached = (obj for informer in self._events if not informer.is_stopped() for obj in informer.lister.list())
+        cached = (obj for informer in self._observed if not informer.is_stopped() for obj in informer.lister.list())
         return any((obj.api_version, obj.kind, obj.key) == (*kind, key) for obj in cached)
 
     def check_at_rest(self) -> None:
@@ -115,17 +115,27 @@ class PartsProcess(Process[Worker]):
         for informer in dict.fromkeys([*self._informers, *self._factory.informers()]):
             if informer.is_stopped():
                 continue
-            if (events := self._events.get(informer)) is None:
-                events = self._events[informer] = []
-                informer.add_event_handler(on_event=events.append)
-            adds = sum(worker.adds for worker in self.controllers)
+            if informer not in self._observed:
+                self._observe_steps(informer)
             self.connection.reader = informer
             informer.step()
+
+    def _observe_steps(self, informer: SharedInformer) -> None:
+        """Report the events of each step that queues no key. The worker's own waits take steps too."""
+
+        def observed_step() -> None:
+            adds = sum(worker.adds for worker in self.controllers)
+            SharedInformer.step(informer)
             if adds == sum(worker.adds for worker in self.controllers):
                 for event in events:
                     obj = event.object
                     self._line(f"no handler queues a key for the {event.type.value} event of {obj.kind}/{obj.key}")
             events.clear()
+
+        events: list[Event] = []
+        informer.add_event_handler(on_event=events.append)
+        vars(informer)["step"] = observed_step
+        self._observed.add(informer)
 
     def _take(self, controller: Worker) -> Hashable:
         return controller.take()

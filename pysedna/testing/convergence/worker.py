@@ -1,10 +1,14 @@
 """`Worker`: runs the user's worker function of one queue for one key at a time, and observes what becomes of the key.
 
 A `Manager` reports the result of each reconcile. A hand-written worker catches its exceptions, so its result has to be
-read from what it does with its queue, and from the exception that it handles meanwhile.
+read from what it does with its queue, and from the exception that it has at hand meanwhile.
 """
 
+import asyncio
+import inspect
 import sys
+import threading
+import traceback
 from collections.abc import Callable, Hashable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -20,6 +24,7 @@ from workqueue import AsyncWorkQueue, GetTimeout, WorkQueue
 type Queue = WorkQueue[Any] | AsyncWorkQueue[Any]
 
 _ADDS = ("add", "add_after", "add_rate_limited")
+_OBSERVED = (*_ADDS, "forget", "num_requeues", "done")
 
 
 class Retry(Exception):
@@ -35,7 +40,8 @@ class _Turn:
     """What a worker has done with one key."""
 
     key: Hashable
-    is_taken: bool = False
+    taker: object = None  # the task or thread that has taken the key
+    has_other_takers: bool = False
     is_retried: bool = False
     error: Exception | None = None
 
@@ -78,30 +84,28 @@ class Worker:
         }
         if isinstance(self.queue, AsyncWorkQueue):
             getters = {name: partial(_call_async, getter) for name, getter in getters.items()}
-        observed = {
-            name: partial(self._observe, name, getattr(self.queue, name)) for name in (*_ADDS, "forget", "done")
-        }
+        observed = {name: partial(self._observe, name, getattr(self.queue, name)) for name in _OBSERVED}
         vars(self.queue).update(getters | observed)
 
     def _hand_out(self, timeout: float | None = None) -> Hashable:
-        if (turn := self._turn) is not None and not turn.is_taken:
-            turn.is_taken = True
+        if (turn := self._turn) is not None and turn.taker is None:
+            turn.taker = _caller()
             return turn.key
         if timeout == 0:
             raise GetTimeout("no further key is ready")
         if turn is None:
             raise ValueError("Parts: only the worker that build returns may take keys from its queue")
+        turn.has_other_takers |= turn.taker is not _caller()
         raise _EndOfTurn
 
-    def _observe(self, name: str, method: Callable[..., None], /, item: Hashable, *more: Any, **options: Any) -> None:
+    def _observe(self, name: str, method: Callable[..., Any], /, item: Hashable, *more: Any, **options: Any) -> Any:
         self.adds += name in _ADDS
         if name == "add_rate_limited":
             self._limited[item] = None
         if (turn := self._turn) is not None and item == turn.key:
-            if isinstance(error := sys.exception(), Exception):
-                turn.error = error
+            turn.error = _exception_at_hand() or turn.error
             turn.is_retried |= name == "add_rate_limited" or (name in _ADDS and turn.error is not None)
-        method(item, *more, **options)
+        return method(item, *more, **options)
 
     def tick(self) -> None:
         """Give the keys another try whose retries were used up by a lagging cache, once no cache lags."""
@@ -136,7 +140,9 @@ class Worker:
             raise Violation(f"{self.name} dies, because it does not catch {describe_exception(error)}") from error
         finally:
             self._turn = None
-        if not turn.is_taken or self.queue.shutting_down:
+        if turn.has_other_takers:
+            raise ValueError("Parts: build must return one worker for each queue, and not a pool that starts several")
+        if turn.taker is None or self.queue.shutting_down:
             raise ValueError(f"Parts: {self.name} must take a key from its queue, and must not shut that queue down")
         if self.queue.ready_since(key) is not None:
             raise Violation(f"{self.name} has not called done for the key {key}, so the queue never returns it again")
@@ -167,6 +173,24 @@ class Worker:
                     f"the queue still counts the failures of the key {key}, so its retries come later and later: "
                     f"{self.name} has to call forget after a success"
                 )
+
+
+def _caller() -> object:
+    with suppress(RuntimeError):  # no event loop is running
+        return asyncio.current_task()
+    return threading.current_thread()
+
+
+def _exception_at_hand() -> Exception | None:
+    """Return the exception that the worker is handling, or that it passes around like an error in Go."""
+    if isinstance(handled := sys.exception(), Exception):
+        return handled
+    for frame, _ in traceback.walk_stack(inspect.currentframe()):
+        if frame.f_code is Worker.process.__code__:
+            break
+        if errors := [value for value in frame.f_locals.values() if isinstance(value, Exception)]:
+            return errors[0]
+    return None
 
 
 async def _call_async(function: Callable[..., object], /, *arguments: Any, **options: Any) -> object:
