@@ -143,11 +143,22 @@ def test_a_pod_that_is_restored_without_its_node_name_can_reach_only_its_node(
     assert tolerates_no_schedule() == passes_taints
 
 
+def with_limits(limits: Any) -> Any:
+    return {"name": "main", "image": "worker:1", "resources": {"limits": limits}}
+
+
+def test_a_worker_without_a_device_keeps_its_node_name() -> None:
+    spec = {"nodeName": "edge-0", "containers": [with_limits({"memory": "1Gi", "nvidia.com/gpu": 0})]}
+    assert with_node_affinity(spec)["nodeName"] == "edge-0"
+
+
 @pytest.mark.parametrize(
     "needs",
     [
         {"resourceClaims": [{"name": "gpu", "resourceClaimTemplateName": "gpu"}]},
         {"schedulingGates": [{"name": "queue"}]},
+        {"containers": [with_limits({"nvidia.com/gpu": 1})]},
+        {"initContainers": [with_limits({"example.com/fpga": "2"}) | {"name": "flash"}]},
     ],
 )
 @pytest.mark.parametrize("place", [{"nodeName": "edge-0"}, {}], ids=["by nodeName", "by the Dataset"])
