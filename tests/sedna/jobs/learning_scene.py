@@ -53,6 +53,7 @@ class LearningScene:
         self.trained: dict[str, Any] = {}
         self.lingering: set[str] = set()
         self.disk: Path | None = None
+        self.own_disks: dict[str, Path] = {}  # of the nodes that do not share `disk`
         self.largest_file = resource.RLIM_INFINITY  # for which the disk has room
         self._reported: set[str] = set()
         self._unsent: dict[str, list[Report]] = {}
@@ -191,12 +192,9 @@ class LearningScene:
         }
         new = {name: pod for name, pod in checks.items() if "initContainerStatuses" not in pod["status"]}
         for name, pod in new.items():
-            self.cluster.patch(
-                world.POD,
-                name,
-                {"status": node_files.run_check(pod, self.disk, self.largest_file)},
-                subresource="status",
-            )
+            disk = self.own_disks.get(pod["spec"].get("nodeName"), self.disk)
+            status = node_files.run_check(pod, disk, self.largest_file)
+            self.cluster.patch(world.POD, name, {"status": status}, subresource="status")
         return self.cluster.run_kubelets(only=lambda name: name not in checks) or bool(new)
 
     def _talk(self, node: str) -> float:

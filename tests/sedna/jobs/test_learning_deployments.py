@@ -173,6 +173,32 @@ def test_the_model_for_evaluation_is_repaired_too(scene: LearningScene, tmp_path
     assert [each.read_bytes() for each in copies] == [TRAINED, TRAINED]
 
 
+ELSEWHERE = make.spec_of("IncrementalLearningJob")["deploySpec"] | {"template": make.template(node="edge-1")}
+
+
+def test_a_model_that_has_not_reached_the_node_of_the_worker_fails_its_deployment(
+    scene: LearningScene, tmp_path: Path
+) -> None:
+    scene.own_disks["edge-1"] = camera = tmp_path / "camera"
+    write(camera, COPY, OLD)
+    old = evaluate(scene, deploySpec=ELSEWHERE)
+    deploy(tmp_path, FIRST, COPY)
+    scene.until(lambda: scene.state() == "Deploy/Failed")
+    assert "Node edge-1 serves the model, so it must share outputDir with node edge-0" in str(scene.conditions()[-1])
+    scene.pass_time(5)
+    assert (worker(scene), has_metrics(scene)) == (old, False)
+
+
+def test_nodes_that_share_only_the_output_both_get_the_trained_model(scene: LearningScene, tmp_path: Path) -> None:
+    scene.own_disks["edge-1"] = camera = tmp_path / "camera"
+    copies = [write(camera, COPY, OLD), deploy(tmp_path, FIRST, COPY)]
+    (camera / "output").symlink_to(tmp_path / "output")
+    evaluate(scene, deploySpec=ELSEWHERE)
+    finish_round(scene)
+    assert ([each.read_bytes() for each in copies], has_metrics(scene)) == ([TRAINED, TRAINED], True)
+    assert not any(map(is_check, scene.pods()))
+
+
 def test_a_file_that_a_user_puts_there_later_is_left_alone(scene: LearningScene, tmp_path: Path) -> None:
     evaluate(scene)
     deploy(tmp_path, FIRST, COPY)
