@@ -20,6 +20,7 @@ from botocore import UNSIGNED
 from botocore.config import Config
 
 from pysedna.sedna.downloader.outcome import DownloadError, Failure
+from pysedna.sedna.downloader.tls import private_authority
 from pysedna.sedna.downloader.transfer import CONNECT_SECONDS, SILENCE_SECONDS
 
 _PUBLIC_AMAZON = re.compile(
@@ -82,12 +83,12 @@ def _is_in_exempt_network(host: str) -> bool:
 
 
 def _authorities(state: Path) -> str | None:
-    """Return a file with the certificate authorities of the system, which `SSL_CERT_FILE` and `SSL_CERT_DIR` can name.
+    """Return a file with the private certificate authority, and with the authorities of the system.
 
     botocore would use its own list of authorities, and accepts no directory.
     """
     paths = ssl.get_default_verify_paths()
-    files = [Path(paths.cafile)] if paths.cafile else []
+    files = [Path(file) for file in (private_authority(), paths.cafile) if file]
     files += Path(paths.capath).glob("*.[0-9]") if paths.capath else ()
     content, bundle = b"\n".join(file.read_bytes() for file in files if file.is_file()), state / "authorities.pem"
     bundle.write_bytes(content)

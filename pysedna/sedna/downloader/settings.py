@@ -1,9 +1,13 @@
-"""The environment variables that a download takes over from its worker: the hub, the proxy and the certificates."""
+"""The environment variables of a download. It takes the hub, the proxy and the certificates over from its worker."""
 
 import re
 from collections.abc import MutableMapping
 from pathlib import Path
 
+LOGINS, LOGINS_KEY = "REGISTRY_LOGINS", ".dockerconfigjson"
+"""The variable with the logins of an image pull Secret, and their key in that Secret."""
+AUTHORITY, AUTHORITY_KEY = "PRIVATE_CA_FILE", "ca.crt"
+"""The variable with the path of a private certificate authority, and the authority's key in the Secret."""
 SETTINGS = re.compile(r"HF_ENDPOINT|SSL_CERT_(FILE|DIR)|(?i:(https?|all|no)_proxy)")
 REFERENCE = re.compile(r"\$\(([^()]+)\)")
 WORKER_PREFIX = "WORKER_"

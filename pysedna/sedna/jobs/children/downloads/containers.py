@@ -11,8 +11,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from pysedna.sedna.downloader import REFERENCE, SETTINGS, WORKER_PREFIX, parse_hub_url
-from pysedna.sedna.jobs.children.environment import Variable, literal, merge_variables
+from pysedna.sedna.downloader import AUTHORITY, AUTHORITY_KEY, REFERENCE, SETTINGS, WORKER_PREFIX, parse_hub_url
+from pysedna.sedna.jobs.children.environment import Variable, literal, merge_variables, variables
 from pysedna.sedna.jobs.children.fields import mappings_in
 
 DOWNLOADER_IMAGE = "pysedna-downloader:0.1.0"
@@ -21,6 +21,7 @@ DOWNLOAD_VOLUME = "sedna-storage-initializer"
 NODE_CACHES = "/var/lib/pysedna/hub"  # with another path, every node would download its models again
 CACHE_VOLUME = "sedna-download-cache"
 _CACHE_MOUNT = {"name": CACHE_VOLUME, "mountPath": "/download-cache"}
+_AUTHORITY_MOUNT = {"mountPath": "/download-authority", "readOnly": True}
 _COMMAND = ("python", "-m", "pysedna.sedna.downloader")
 _VERSION = re.compile(r"[:@][^/]*$")  # the tag and the digest of an image
 _CONTAINER_PREFIX = "sedna-download-"
@@ -33,6 +34,7 @@ class Download:
 
     :param is_index: download the files that the file at `url` lists. `url` may then be a path in one of the `mounts`.
     :param format: for an `hf` URL, the format of the weights.
+    :param secret: the name of a Secret that may have a private certificate authority.
     """
 
     url: str
@@ -41,6 +43,12 @@ class Download:
     format: str = ""
     credentials: Sequence[Variable] = ()
     mounts: Sequence[Mapping[str, Any]] = ()
+    secret: str | None = None
+
+    def volumes(self, index: int) -> list[dict[str, Any]]:
+        """Return the volume with the certificate authority, if any. A bundle of them is too large for a variable."""
+        source = {"secretName": self.secret, "optional": True, "items": [{"key": AUTHORITY_KEY, "path": AUTHORITY_KEY}]}
+        return [{"name": f"sedna-authority-{index}", "secret": source}] if self.secret else []
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,13 +117,15 @@ class Downloader:
         is_on_hub = parse_hub_url(download.url) is not None
         if is_on_hub:
             args += [f"--format={download.format}", "--report", report]
+        authority = {AUTHORITY: f"{_AUTHORITY_MOUNT['mountPath']}/{AUTHORITY_KEY}"} if download.secret else {}
+        env = [*download.credentials, *variables(authority)]
         return {
             "name": name,
             "image": self.image,
             "imagePullPolicy": "IfNotPresent",
             "command": [*_COMMAND],
             "args": [*map(literal, args)],
-            **({"env": [*download.credentials]} if download.credentials else {}),
+            **({"env": env} if env else {}),
             # An index on the node may belong to another user, so its reader keeps the capabilities of the worker.
             **({} if download.mounts else {"securityContext": {"capabilities": {"drop": ["ALL"]}}}),
             **({"terminationMessagePath": report} if is_on_hub else {}),
@@ -123,6 +133,7 @@ class Downloader:
             "volumeMounts": [
                 {"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS},
                 *([_CACHE_MOUNT] if self.namespace else []),
+                *({"name": volume["name"], **_AUTHORITY_MOUNT} for volume in download.volumes(index)),
                 *download.mounts,
             ],
         }
@@ -165,7 +176,7 @@ def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, An
         if name in needed:
             needed.update(REFERENCE.findall(str(variable.get("value"))))
     # A worker that goes back gets its files from the cache, and must start even if their Secret has been deleted.
-    credentials = [*map(_optional, download.get("env", ()))] if user.revision else download.get("env", ())
+    credentials = [*map(as_optional, download.get("env", ()))] if user.revision else download.get("env", ())
     env = merge_variables([variable for name, variable in given.items() if name in needed], credentials)
     env_from = [
         {**source, "prefix": f"{WORKER_PREFIX}{source.get('prefix') or ''}"}
@@ -179,6 +190,7 @@ def with_settings(download: dict[str, Any], containers: Sequence[Mapping[str, An
     return {**download, "args": args, **({"env": env} if env else {}), **({"envFrom": env_from} if env_from else {})}
 
 
-def _optional(variable: Variable) -> Variable:
+def as_optional(variable: Variable) -> Variable:
+    """Return a variable that does not keep its container from starting if its Secret or its key is missing."""
     source = (variable.get("valueFrom") or {}).get("secretKeyRef")
     return variable if source is None else {**variable, "valueFrom": {"secretKeyRef": {**source, "optional": True}}}

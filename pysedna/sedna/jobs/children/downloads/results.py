@@ -5,7 +5,7 @@ from typing import Any
 
 from informers import Object
 from informers.support import redact_url
-from pysedna.sedna.downloader import TOKEN, Failure, Report, parse_hub_url
+from pysedna.sedna.downloader import AUTHORITY_KEY, TOKEN, Failure, Report, parse_hub_url
 from pysedna.sedna.jobs.children.downloads.containers import runs_downloader
 from pysedna.sedna.jobs.children.fields import mapping_at
 from pysedna.sedna.jobs.children.problems import (
@@ -27,6 +27,11 @@ _FAILURES: Mapping[int, Problem] = {
     ),
     Failure.INCOMPLETE: Problem(DOWNLOAD_FAILED, "the files have not arrived; see the container's log"),
     Failure.NO_SPACE: Problem(NO_SPACE, "the disk of the node is too full; see the container's log"),
+    Failure.TLS: Problem(
+        DOWNLOAD_FAILED,
+        f"the server has no TLS, or its certificate is not trusted; check {AUTHORITY_KEY} in the Secret that "
+        "credentialName names",
+    ),
 }
 _HUB_FAILURES: Mapping[int, Problem] = {
     **_FAILURES,
