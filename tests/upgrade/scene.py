@@ -17,6 +17,7 @@ DEPLOYMENT, REPLICA_SET, STATEFUL_SET = (("apps/v1", kind) for kind in ("Deploym
 BUDGET, CONFIG_MAP = ("policy/v1", "PodDisruptionBudget"), ("v1", "ConfigMap")
 WORKLOADS = (POD, JOB, DEPLOYMENT, REPLICA_SET, STATEFUL_SET)
 CHILDREN = (*WORKLOADS, BUDGET, CONFIG_MAP, *(("v1", kind) for kind in ("Secret", "Service", "PersistentVolumeClaim")))
+SITE = (SEDNA, "FeatureExtractionService")
 LEARNING_NODE = "edge-3"
 NODES = ("cloud", "edge-1", "edge-2", LEARNING_NODE)
 SITES = ("a", "b", "c")
@@ -56,7 +57,13 @@ class Scene:
         model, timing = {"url": "/models/1.pb", "format": "pb"}, {"sedna.io/min-ready-seconds": "5"}
         site = {"model": {"name": "shared"}, "template": {"spec": template("site", nodeName="edge-1")["spec"]}}
         fleet = [manifest(MODEL, "fleet/shared", model, annotations=timing)]
-        fleet += [manifest((SEDNA, "FeatureExtractionService"), f"fleet/{name}", site) for name in SITES]
+        fleet += [manifest(SITE, f"fleet/{name}", site) for name in SITES]
+        with_gpu = template("gpu", nodeName="edge-2")["spec"]
+        with_gpu["containers"][0]["resources"] = {"limits": {"nvidia.com/gpu": "1"}}
+        from_registry = [
+            manifest(MODEL, "default/image", {"url": "oci://registry.test/net:1", "format": "pb"}, annotations=timing),
+            manifest(SITE, "default/image", {"model": {"name": "image"}, "template": {"spec": with_gpu}}),
+        ]
         self.client = client
         self.owners: dict[str, list[Object]] = {}
         """The reconciled objects as they were created, by the name of their program."""
@@ -64,7 +71,7 @@ class Scene:
             "shop": load("shop.yaml"),
             "databases": [manifest((EXAMPLE, kind), "default/orders") for kind in ("Database", "Seed")],
             "budgets": [opted_in("default/web"), opted_in("clients/web", OTHER_FINALIZER)],
-            "sedna": [*load("sedna_kinds.yaml", "federated_learning.yaml"), *fleet],
+            "sedna": [*load("sedna_kinds.yaml", "federated_learning.yaml"), *fleet, *from_registry],
         }
 
     def create(self) -> None:
@@ -97,7 +104,7 @@ class Scene:
                     return is_true(obj, "Ready")
                 case "ReidJob" | "VideoAnalyticsJob":
                     return obj.get("status", {}).get("phase") == "Succeeded"
-                case "Model" if obj.namespace == "fleet":
+                case "Model" if obj.name in ("shared", "image"):
                     return is_true(obj, "RolledOut")
                 case "Deployment":
                     return is_true(obj, "Available") and ("budget" not in obj.labels or obj.key in budgets)

@@ -9,11 +9,14 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
+from unittest import mock
 
 import pytest
 
 from informers import Object
-from pysedna.testing import LocalCluster
+from pysedna.testing import ControlPlane, LocalCluster
+from pysedna.testing.cluster import real
 from tests.controller.children.markers import MARKER
 from tests.support.kubectl import Kubectl
 from tests.support.ports import reserve_port
@@ -30,6 +33,7 @@ from tests.upgrade.scene import (
     NODES,
     OTHER_FINALIZER,
     REPLICA_SET,
+    SITE,
     SITES,
     WORKLOADS,
     Scene,
@@ -86,6 +90,11 @@ def create_state(old: Version, scene: Scene) -> list[Object]:
     return inference_pods
 
 
+def with_image_volumes(api_server_args: list[str], **options: Any) -> ControlPlane:
+    """Earlier commits mount a Model from a registry as an image volume."""
+    return ControlPlane(api_server_args=[*api_server_args, "--feature-gates=ImageVolume=true"], **options)
+
+
 @pytest.fixture(scope="module")
 def exported() -> Path:
     """The folder into which `make test-upgrade` has installed the earlier commit."""
@@ -101,7 +110,10 @@ def exported() -> Path:
 def upgrade(exported: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Upgrade]:
     folder = tmp_path_factory.mktemp("upgrade")
     print(f"The logs of both versions are in {folder}")
-    with LocalCluster(control_plane="real", nodes=NODES) as cluster:
+    with (
+        mock.patch.object(real, "ControlPlane", with_image_volumes),
+        LocalCluster(control_plane="real", nodes=NODES) as cluster,
+    ):
         old, new = versions(exported, folder, Kubectl(cluster.kubeconfig, folder))
         scene, steps = Scene(cluster.client, exported / "examples"), Steps(old)
         steps.write_old_programs()
@@ -165,6 +177,24 @@ def test_a_deployed_model_is_checked_and_keeps_its_worker_with_and_without_hot_u
         eventually(lambda learning=learning: not learning.has_unchecked_copy(), "the deployed file is checked")
         pod = learning.next_inference_pod()
         assert (pod.uid, pod.deletion_timestamp) == (old.uid, None)
+
+
+def test_a_site_downloads_its_next_model_from_the_registry_and_can_go_back_to_its_earlier_pods(
+    upgrade: Upgrade,
+) -> None:
+    def pod_spec() -> Any:
+        return client.resource(DEPLOYMENT).get(earlier.key)["spec"]["template"]["spec"]
+
+    client, earlier = upgrade.scene.client, upgrade.before.objects["Deployment default/image-deployment-fe"]
+    crash = {"simulate.pysedna.io/run-seconds": "0.1", "simulate.pysedna.io/exit-code": "1"}
+    site = {"metadata": {"annotations": crash}, "spec": {"containers": [{"name": "main", "image": "crash"}]}}
+    client.resource(SITE).patch("default/image", {"spec": {"template": site}})
+    client.resource(MODEL).patch("default/image", {"spec": {"url": "oci://registry.test/net:2"}})
+    eventually(lambda: "oci://registry.test/net:2" in str(pod_spec().get("initContainers")), "the site downloads")
+    eventually(
+        lambda: client.resource(SITE).get("default/image")["status"].get("reason") == "RolledBack", "it goes back"
+    )
+    assert pod_spec() == earlier["spec"]["template"]["spec"]
 
 
 def test_every_object_can_be_deleted_with_its_children_except_the_password_of_a_volume(upgrade: Upgrade) -> None:
