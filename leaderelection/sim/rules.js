@@ -208,15 +208,19 @@ const finalLeaders = run => Object.values(finalFlags(run)).filter(flags => flags
 
 function summary(run) {
   const changes = moves(run), spans = leaders(run), count = what => run.log.filter(entry => entry[2] === what).length;
-  const total = test => spans.filter(span => test(span.value)).reduce((sum, {start, end}) => sum + end - start, 0);
   const unsettled = !settled(run), final = finalLeaders(run), soFar = unsettled ? " so far" : "";
+  function seconds(periods, goesOn) {
+    const isSum = periods.length > 1 || count("leads") > 2;
+    const total = figure(periods.reduce((sum, {start, end}) => sum + end - start, 0), unsettled || goesOn);
+    return `${total} s${isSum ? " in total" : ""}`;
+  }
   let story = (spans.some(span => span.value) ? "The leader does not change" : "There is no leader") + soFar;
   if (changes.length > 4) story = `The lease is acquired ${figure(count("leads"), unsettled)} times`;
   else if (changes.length) story = changes.map(move => `${move.who} ${move.text}`).join(", ");
-  const vacant = total(value => value === 0), overlap = total(value => value > 1), stale = count("stale act");
-  const results = [];
-  if (vacant) results.push(`no leader for ${figure(vacant, unsettled || final === 0)} s`);
-  if (overlap) results.push(`more than one leader for ${figure(overlap, unsettled || final > 1)} s`);
+  const gaps = spans.filter(span => span.value === 0), overlaps = spans.filter(span => span.value > 1);
+  const stale = count("stale act"), results = [];
+  if (gaps.length) results.push(`no leader for ${seconds(gaps, final === 0)}`);
+  if (overlaps.length) results.push(`more than one leader for ${seconds(overlaps, final > 1)}`);
   else if (run.names.length > 1) results.push(`never more than one leader${soFar}`);
   if (stale) results.push(`${figure(stale, unsettled)} ${stale === 1 ? "action" : "actions"} by an old leader`);
   return results.length ? `${story}: ${results.join(", ")}.` : `${story}.`;
@@ -240,16 +244,17 @@ function safety(run) {
   const margin = Math.floor(Math.round((run.lease / fast - run.renew / slow - pause) * 1e6) / 1e6 * 10) / 10;
 
   function overlapRisk() {
-    let overlap = margin ? `for up to ${Math.ceil(-margin)} s` : "after the shortest pause";
+    const bound = `an old leader can go on for up to ${Math.ceil(-margin)} s after each takeover`;
+    let overlap = margin ? bound : "leaders can overlap after the shortest pause";
     const causes = stops ? [] : [LATE_DEADLINE];
     if (pause === Infinity) {
-      overlap = "for any length of time";
+      overlap = "an old leader can go on for any length of time after a takeover";
       causes.push("a process pauses forever");
     } else if (pause) {
       causes.push(`a process pauses for ${pause} s`);
     }
     if (fast > slow) causes.push(`one clock runs ${number(100 * (fast / slow) - 100)}% faster than another`);
-    return `leaders can overlap ${overlap}, because ${causes.join(" and ")}`;
+    return `${overlap}, because ${causes.join(" and ")}`;
   }
 
   const risks = renews ? [] : [KEEPS_STOPPING];

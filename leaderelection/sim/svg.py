@@ -23,11 +23,11 @@ _FAULT = 26
 _HANDLE = 28
 """The room in pixels that the page needs on each side of a fault, for the handle with which the user drags it."""
 
-REASONS = {"leads cut": "cannot renew", "": "sees no change"}
+REASONS = {"leads cut": "does not renew", "": "sees no change"}
 """The labels that explain a change of leadership, keyed by the candidate's state before the change.
 
-A leader that is cut off ("leads cut") stops because it cannot renew. A waiting candidate ("") takes over because it
-sees no change of the lease.
+A leader that is cut off ("leads cut") stops because it does not renew. That label begins at the last renewal, which
+may precede the cut. A waiting candidate ("") takes over because it sees no change of the lease.
 """
 
 STYLE = """

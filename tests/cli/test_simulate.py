@@ -28,6 +28,7 @@ def run(*arguments: str) -> tuple[int, str]:
         ("--lease 30 --renew 35", 3, "more than one leader for 5 s"),
         ("--lease 60 --renew 40 --retry 5", 0, "c2 takes over"),
         ("pause --lease 60", 3, "c2 takes over"),
+        ("--renew 34 --candidates 3 --cut c1@6 --heal c1@40 --cut c2@24", 3, "more than one leader for 36 s in total"),
         ("pause", 3, "more than one leader for 18 s, 1 action by an old leader"),
         ("drift", 3, "c2 takes over at 14, c1 stops at 16: more than one leader for 2 s"),
         ("--pause c1@7", 3, "c2 takes over at 22: more than one leader for at least 18 s."),

@@ -69,8 +69,8 @@ def test_the_axis_of_a_scenario_shows_a_fault_that_lies_within_another() -> None
 
 def test_a_pause_that_never_ends_is_unsafe() -> None:
     assert Scenario(SimConfig(), RATES, (Fault("paused", "c2", 36, None),)).run().timeline().safety() == (
-        "Unsafe although the renew deadline is below the lease duration: leaders can overlap for any length of time, "
-        "because a process pauses forever."
+        "Unsafe although the renew deadline is below the lease duration: an old leader can go on for any length of "
+        "time after a takeover, because a process pauses forever."
     )
 
 

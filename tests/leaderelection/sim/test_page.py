@@ -125,8 +125,8 @@ def test_an_example_warns_of_pauses_in_spite_of_the_order_of_the_durations(brows
     browser.click("Pause")
     assert "more than one leader for 18 s, 1 action by an old leader" in summaries(browser)[0]
     assert browser.run("document.querySelector('.safety').textContent") == (
-        "Unsafe although the renew deadline is below the lease duration: leaders can overlap for up to 28 s, "
-        "because a process pauses for 33 s."
+        "Unsafe although the renew deadline is below the lease duration: an old leader can go on for up to 28 s after "
+        "each takeover, because a process pauses for 33 s."
     )
 
 

@@ -48,7 +48,8 @@ def test_the_text_shows_who_leads_and_why_that_changes() -> None:
         ({"pause": 4}, "Safe with a margin of 1 s for further pauses and clock errors."),
         (
             {"renew": 20},
-            "Unsafe: leaders can overlap for up to 5 s, because the renew deadline is not below the lease duration.",
+            "Unsafe: an old leader can go on for up to 5 s after each takeover, because the renew deadline is not "
+            "below the lease duration.",
         ),
         (
             {"renew": 15},
@@ -57,13 +58,13 @@ def test_the_text_shows_who_leads_and_why_that_changes() -> None:
         ),
         (
             {"renew": 14, "rate": Fraction(1073, 1000)},  # the margin is -0.02 s
-            "Unsafe although the renew deadline is below the lease duration: leaders can overlap for up to 1 s, "
-            "because one clock runs 7.3% faster than another.",
+            "Unsafe although the renew deadline is below the lease duration: an old leader can go on for up to 1 s "
+            "after each takeover, because one clock runs 7.3% faster than another.",
         ),
         (
             {"pause": 9, "rate": 2},
-            "Unsafe although the renew deadline is below the lease duration: leaders can overlap for up to 12 s, "
-            "because a process pauses for 9 s and one clock runs 100% faster than another.",
+            "Unsafe although the renew deadline is below the lease duration: an old leader can go on for up to 12 s "
+            "after each takeover, because a process pauses for 9 s and one clock runs 100% faster than another.",
         ),
     ],
 )
@@ -83,8 +84,8 @@ KEEPS_STOPPING = "Unsafe: a healthy leader keeps stopping, because the retry per
         (SimConfig(15, 10, 10), KEEPS_STOPPING),
         (
             SimConfig(5, 8, 10),
-            f"{KEEPS_STOPPING} Also, leaders can overlap for up to 3 s, because the renew deadline is not below the "
-            "lease duration.",
+            f"{KEEPS_STOPPING} Also, an old leader can go on for up to 3 s after each takeover, because the renew "
+            "deadline is not below the lease duration.",
         ),
     ],
 )
@@ -151,7 +152,7 @@ def texts(svg: str) -> list[str | None]:
         (
             10,
             {
-                "cannot renew for 10 s",
+                "does not renew for 10 s",
                 "stops at 16",
                 "sees no change for 16 s",
                 "takes over at 22",
@@ -161,7 +162,7 @@ def texts(svg: str) -> list[str | None]:
         (
             20,
             {
-                "cannot renew for 20 s",
+                "does not renew for 20 s",
                 "stops at 26",
                 "sees no change for 16 s",
                 "takes over at 22",
