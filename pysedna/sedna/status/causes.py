@@ -131,7 +131,7 @@ def _worker(job: Job, worker: WorkerPod, nodes: Mapping[str, Node], now: float) 
     node = nodes.get(worker.node)
     if node is not None and not node.ready:
         yield lost_node(node, job)
-    elif worker.state == "starting" and worker.node and nodes and node is None:
+    elif worker.node and nodes and node is None:
         yield _missing_node(worker, job)
     elif worker.state == "trouble":
         yield from _worker_problems(job, replace(worker, since=_began(job, worker.reason, worker.since)))
@@ -169,7 +169,7 @@ def lost_node(node: Node, job: Job | None = None) -> Finding:
 
 def _missing_node(worker: WorkerPod, job: Job) -> Finding:
     title = f"Node {worker.node} does not exist"
-    advice = "Correct nodeName in the job's template, or add the node."
+    advice = "Correct nodeName in the job's template, or add the node. A worker that is not pinned moves by itself."
     return Finding(title, title, "", advice, ("kubectl", "get", "nodes"), worker.since, worker.node, (job.id,))
 
 

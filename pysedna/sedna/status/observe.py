@@ -141,13 +141,17 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
         state, since = _state(status, conditions, created)
     # A job of Sedna's own manager has no summary.
     shown = None if state in ENDED else summary.get(CRASHING) or summary.get(READY)
+    since = shown.since if shown else since
+    ages = [worker.since for worker in workers if worker.state == "running"]
+    if shown and (shown.type, shown.status) == (READY, "True") and ages:
+        since = min(since, max(ages))  # a pause changes Ready, although the workers keep running
     return Job(
         kind=obj.kind,
         namespace=obj.namespace,
         name=obj.name,
         created=created,
         state=state,
-        since=shown.since if shown else since,
+        since=since,
         reason=shown.reason if shown and (shown.type, shown.status) != (READY, "True") else "",
         message=shown.message if shown and shown.reason != RUNS.reason else "",
         conditions=(*(each for each in summary.values() if each.type == CRASHING or is_note(each)), *conditions),
@@ -251,13 +255,15 @@ def datasets_of(datasets: Iterable[Object], jobs: Iterable[Job]) -> tuple[Datase
 
 def with_missing_samples(jobs: Iterable[Job], datasets: Iterable[Dataset]) -> tuple[Job, ...]:
     """Return the jobs, with `Round.samples` for each job whose next training waits for more samples."""
-    counts = {job: dataset.samples or 0 for dataset in datasets for job in dataset.jobs}
+    counts = {job: dataset.samples for dataset in datasets for job in dataset.jobs}
 
     def completed(job: Job) -> Job:
         round = job.round
         if round is None or round.training is None or (round.stage, round.type) != (stages.TRAIN, stages.WAITING):
             return job
-        new = counts.get(job.id, -1) - round.training.used
+        if (count := counts.get(job.id)) is None:
+            return replace(job, round=replace(round, is_uncounted=job.id in counts))
+        new = count - round.training.used
         needed = needed_samples(round.training.trigger.condition, round.training.share)
         return replace(job, round=replace(round, samples=(new, needed))) if needed and 0 <= new < needed else job
 

@@ -216,7 +216,7 @@ def _for_stage(job: Job, round: Round, dataset: Dataset | None, stopped: str) ->
         node = dataset.node if dataset is not None else ""
         title, advice = f"The {stage} of {job.name} does not start", _local_log(node)
     elif any(condition.reason == CHECKING_MODEL for condition in job.conditions):
-        limit, message, advice = SLOW, job.message, "Look at that pod. It reads both files on the node of the Dataset."
+        limit, message, advice = SLOW, job.message, "Look at that pod. It reads both files on its node."
     elif round.type == stages.FAILED:
         limit = SLOW
     elif round.type in stages.AT_WORK and round.stage == stages.DEPLOY:

@@ -98,6 +98,7 @@ class Round(_Value, frozen=True):
     :param failure: the condition of the most recent failure.
     :param poll_period: the seconds between a running inference worker's checks for a new model (a hot update).
     :param samples: while the training waits for samples, the number of new samples and the number that it needs.
+    :param is_uncounted: whether the training waits for a Dataset whose samples have not been counted.
     """
 
     stage: str
@@ -108,6 +109,7 @@ class Round(_Value, frozen=True):
     failure: Condition | None = None
     poll_period: int = 0
     samples: tuple[int, int] | None = None
+    is_uncounted: bool = False
 
 
 class Job(_Value, frozen=True):

@@ -20,6 +20,12 @@ def test_a_terminating_pod_dates_from_its_deletion() -> None:
     assert (worker.reason, worker.since) == ("Terminating", ago(10))
 
 
+def test_a_job_that_was_paused_and_resumed_has_run_as_long_as_its_workers() -> None:
+    resumed = job("defects", condition("Running", age=240), condition("Ready", age=5))
+    worker = pod("defects-train-0", running(age=240), age=240, conditions=[condition("Ready", age=240)])
+    assert job_of(resumed, [worker], {}, NOW).since == ago(240)
+
+
 @pytest.mark.parametrize(
     ("updated", "rolled_out", "age"),
     [

@@ -5,13 +5,17 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
 from informers import InformerStopped
 from informers.objects import rfc3339
+from pysedna.sedna.api.learning import TrainTrigger
 from pysedna.sedna.status import web
-from pysedna.sedna.status.snapshot import Condition, Event, Job, Round, Snapshot, WorkerPod
+from pysedna.sedna.status.observe import with_missing_samples
+from pysedna.sedna.status.snapshot import Condition, Dataset, Event, Job, Round, Snapshot, Training, WorkerPod
+from tests.sedna.jobs import make
 from tests.sedna.status import snapshots
 from tests.sedna.status.fleets import Fleet
 from tests.support.browser import Browser
@@ -252,6 +256,61 @@ def test_a_model_or_dataset_leads_to_the_jobs_that_use_it(page: Page, words: str
     page.open(calm_with(job_with("ns/a", "Running", state="running", models=("yolo",), datasets=("photos",))))
     page.search(words)
     assert page.texts("#list .name") == ["a"]
+
+
+def test_enter_opens_a_job_only_if_it_is_the_only_best_match(page: Page) -> None:
+    def using(name: str, model: str, **fields: Any) -> Job:
+        return job_with(f"ns/{name}", "Running", state="running", models=(model,), **fields)
+
+    search = replace(using("find", "big"), kind="ObjectSearchService", datasets=("reid-photos",))
+    page.open(
+        calm_with(using("door", "helmet-v2"), using("yard", "helmet"), search, using("scan", "big", kind="ReidJob"))
+    )
+    for words, listed, opened in [
+        ("helmet", ["yard", "door"], ["yard", "Model helmet"]),
+        ("Reid", ["scan", "find"], ["scan", "Model big"]),
+        ("helm", ["door", "yard"], []),
+        ("big", ["find", "scan"], []),
+        ("photo", ["find"], ["find", "Model big", "Dataset reid-photos"]),
+    ]:
+        page.browser.run("location.hash = 'namespace=ns'; readAddress()")
+        page.search(words)
+        page.browser.press("Enter")
+        assert (page.texts("#list .name"), page.texts("#job h2, #job .uses li")) == (listed, opened)
+
+
+def test_the_workers_of_a_deleted_node_are_unknown(page: Page) -> None:
+    worker = WorkerPod("worker", "a-0", "removed", "running", rfc3339(time.time()))
+    page.open(calm_with(job_with("ns/a", "Running", state="running", workers=(worker,))))
+    assert (page.title(), page.texts("#problems h3")) == (
+        "1 of 11 jobs needs attention",
+        ["Node removed does not exist"],
+    )
+    assert page.texts(".node.gone .name") == ["removed"]
+    open_job(page, "ns/a")
+    assert page.texts(".at-work time")[0].startswith("unknown")
+
+
+def test_the_header_tells_a_standby_from_the_leader(page: Page) -> None:
+    page.open(calm := calm_with())
+    assert page.texts("#live") == ["Live"]
+    page.open(replace(calm, leader=replace(calm.leader, name="another")))
+    assert page.texts("#live") == ["Standby"]
+
+
+def test_a_dataset_that_has_not_been_counted_is_not_shown_as_empty(page: Page) -> None:
+    trigger = msgspec.convert(make.trigger("num_of_samples", 500), TrainTrigger)
+    now = rfc3339(time.time())
+    round = Round("Train", "Waiting", now, Training(trigger, 0.8, 0, now))
+    job = job_with("ns/a", "Waiting", state="running", round=round, datasets=("photos",))
+    page.open(
+        calm_with(
+            *with_missing_samples([job], [Dataset("ns", "photos", Condition("Ready", "Unknown", now), (job.id,))])
+        )
+    )
+    assert "samples not counted yet" in page.texts("#list time")
+    open_job(page, "ns/a")
+    assert "Dataset photos has not been counted yet" in page.texts("#job > p")[1]
 
 
 def open_job(page: Page, key: str) -> None:

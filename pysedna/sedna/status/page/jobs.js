@@ -8,11 +8,12 @@ const rank = (job) => (job.problems.length ? 0 : Object.keys(STATES).indexOf(job
 function showJobs(fitting) {
   $("jobs").hidden = !jobs.length;
   showStates(fitting);
-  const shown = fitting.filter((job) => !search.state || isIn(job, search.state)), list = $("list");
+  const shown = fitting.filter(isListed), list = $("list");
   const look = shown.length <= DETAILED ? "detailed" : "";
   if (list.className !== look) clear(list);
   className(list, look);
-  shown.sort((a, b) => isExact(b) - isExact(a) || (look ? rank(a) - rank(b) : 0));
+  const scores = new Map(shown.map((job) => [job, exactness(job)]));
+  shown.sort((a, b) => scores.get(b) - scores.get(a) || (look ? rank(a) - rank(b) : 0));
   if (look) sync(list, shown, (job) => job.id, makeJob, fillDetailed);
   else sync(list, [...Map.groupBy(shown, (job) => job.namespace)], ([name]) => name, makeNamespace, fillNamespace);
   $("none").hidden = shown.length > 0;
@@ -76,6 +77,7 @@ function fillDetailed(node, job) {
   });
   // The conditions of a job do not know every problem, such as a node that is not ready.
   if (job.state === "running" && job.round?.samples) text(setSince(time, ""), `has ${job.round.samples.join(" of ")} samples`);
+  else if (job.state === "running" && job.round?.isUncounted) text(setSince(time, ""), "samples not counted yet");
   else if (job.state !== "attention") setSince(time, job.since, ...SINCE[job.state]);
   else if (job.reason) setSince(time, job.since, `${job.reason} for `);
   else setSince(time, job.problems[0].since, "for ");

@@ -3,7 +3,7 @@
 
 function render() {
   if (!state && !failing) return;
-  text($("live"), failing ? "No connection" : state.api.ok ? "Live" : `As of ${clock(state.api.since)}`);
+  text($("live"), failing ? "No connection" : !state.api.ok ? `As of ${clock(state.api.since)}` : isStandby() ? "Standby" : "Live");
   showVerdict();
   if (!state) return;
   const shown = found();
@@ -126,8 +126,8 @@ function move(option, key) {
 
 $("find").addEventListener("submit", (event) => {
   event.preventDefault();
-  const first = $("list").querySelector("[role=option]");
-  if (first) open(first.dataset.job, true);
+  const byScore = Map.groupBy(found().filter(isListed), exactness), best = byScore.get(Math.max(...byScore.keys()));
+  if (best?.length === 1) open(best[0].id, true);
 });
 $("find").addEventListener("input", ({ target }) => {
   search[target.id] = target.value;

@@ -16,7 +16,7 @@ function showMap(shownJobs) {
     }
   }
   const known = new Map(state.nodes.map((node) => [node.name, node])), map = $("map");
-  const nodes = [...places.keys()].sort(collator.compare).map((name) => known.get(name) ?? { name, edge: true, ready: true });
+  const nodes = [...places.keys()].sort(collator.compare).map((name) => known.get(name) ?? { name, edge: true, ready: !known.size, isMissing: known.size > 0 });
   const isNamed = [...places.values()].flat().length <= NAMED;
   $("nodes").hidden = !nodes.length;
   if (map.classList.contains("named") !== isNamed) {
@@ -45,11 +45,11 @@ function makeNode({ name }) {
   attribute(node, "role", "option");
   return node;
 }
-function fillNode(node, { name, ready }, workers, isNamed) {
+function fillNode(node, { name, ready, isMissing }, workers, isNamed) {
   const bad = workers.filter(({ worker }) => worker.state === "trouble").length;
   className(node, ready ? "node" : "node gone");
   attribute(node, "aria-selected", search.node === name);
-  const label = [name, !ready && "is not ready", count(workers.length, "worker"), bad && `${bad} in trouble`];
+  const label = [name, isMissing ? "does not exist" : !ready && "is not ready", count(workers.length, "worker"), bad && `${bad} in trouble`];
   if (!isNamed) attribute(node, "aria-label", label.filter(Boolean).join(", "));
   sync(node.lastElementChild, workers, ({ job, worker }) => `${job.id}/${worker.role}`, ({ job, worker }) => {
     const label = isNamed ? [element("span", "cut", `${job.name} `, element("small", "", worker.role))] : [];

@@ -2,19 +2,19 @@
 // The sidebar: who leads, how busy the controllers are, what happened; or, while a job is open, that job.
 
 function showAbout(shownJobs) {
-  const isStandby = !!state.leader.name && state.leader.name !== state.manager.name, ids = isSearching() && new Set(shownJobs.map((job) => job.id));
-  showManager(isStandby);
-  showControllers(isStandby);
+  const ids = isSearching() && new Set(shownJobs.map((job) => job.id));
+  showManager();
+  showControllers();
   const isFound = ({ job, message }) => ids.has(job) || (searchWords().length > 0 && (!job || isChosen(jobById.get(job))) && matches(message));
   const events = ids ? state.events.filter(isFound) : state.events;
   showEvents($("events"), events.slice(0, 60), true);
   $("events").parentNode.hidden = !events.length;
 }
 
-function showManager(isStandby) {
+function showManager() {
   const { leader, manager, api } = state, links = state.nodes.filter((node) => node.link), cut = links.filter(({ link }) => !link.connected);
   const rows = [["Leader", leader.name ? managerName(leader.name) : "none", leader.since]];
-  if (isStandby) rows.push(["This page", `${managerName(manager.name)}, on standby`]);
+  if (isStandby()) rows.push(["This page", `${managerName(manager.name)}, on standby`]);
   rows.push(["API server", api.ok ? "connected" : "does not respond", api.since]);
   if (links.length) rows.push(["Edge", `${links.length - cut.length} of ${count(links.length, "node")} connected`]);
   for (const { name, link } of cut.slice(0, 5)) rows.push([name, link.waiting ? `lacks ${count(link.waiting, "object")}` : "not connected", link.since]);
@@ -25,12 +25,12 @@ function showManager(isStandby) {
   });
 }
 
-function showControllers(isStandby) {
+function showControllers() {
   const [, note, table, errors] = $("controllers").children, kinds = new Set(jobs.map((job) => job.kind));
   const busy = state.controllers.filter((one) => kinds.has(one.kind) || one.queue || one.retries || one.lastError);
   $("controllers").hidden = !busy.length;
-  table.hidden = isStandby;
-  text(note, isStandby ? `This manager is on standby. The page of ${managerName(state.leader.name)} shows the queues.` : "");
+  table.hidden = isStandby();
+  text(note, isStandby() ? `This manager is on standby. The page of ${managerName(state.leader.name)} shows the queues.` : "");
   text(errors, busy.filter((one) => one.lastError).map((one) => `${kindName(one.kind)}: ${one.lastError}`).join("\n"));
   const top = Math.max(4, ...busy.flatMap((one) => one.history));
   sync(table.tBodies[0], busy, (one) => one.kind, (one) => {
@@ -65,7 +65,7 @@ function showJob() {
   for (const part of document.querySelectorAll("header, main, #about")) part.inert = !!openJob && isNarrow; // the job covers them
   if (!openJob) return;
   if (panel.dataset.shown !== openJob) makePanel(panel, job);
-  const [, , where, summary, wrong, , workers, , conditions, , events] = panel.children;
+  const [, , where, summary, wrong, , workers, usesTitle, uses, , conditions, , events] = panel.children;
   if (job) setSince(where.lastChild, job.created, ", created ", " ago");
   const isOutdated = !!failing || !state.api.ok || (!state.api.synced && !job); // on a phone, the job covers the notice
   text(summary, isOutdated ? `${verdict()[1]}.${job ? " This is what was last known about the job." : ""}` : summaryOf(job));
@@ -80,6 +80,9 @@ function showJob() {
     text(node.children[2], worker.node);
     setSince(node.lastChild, worker.since, `${worker.reason || worker.state} `);
   });
+  const used = [...(job?.models ?? []).map((name) => `Model ${name}`), ...(job?.datasets ?? []).map((name) => `Dataset ${name}`)];
+  usesTitle.hidden = !used.length;
+  sync(uses, used, (words) => words, (words) => element("li", "", words));
   sync(conditions, job?.conditions ?? [], (condition) => condition.type, (condition) => element("li", "condition", element("b", "", condition.type), " ", element("span"), " ", element("time", "dim"), element("small")), (node, condition) => {
     text(node.children[1], `is ${condition.status}`);
     setSince(node.children[2], condition.since, "for ");
@@ -89,6 +92,7 @@ function showJob() {
 }
 function summaryOf(job) {
   if (!job) return "This job does not exist any more.";
+  if (job.round?.isUncounted) return `Waiting for samples: Dataset ${job.datasets[0]} has not been counted yet.`;
   if (!job.round?.samples) return job.problems.length ? "" : job.message;
   const [has, needs] = job.round.samples;
   return `Waiting for samples: Dataset ${job.datasets[0]} has ${count(has, "new sample")}, and the next training needs ${needs}.`;
@@ -99,7 +103,7 @@ function makePanel(panel, job) {
   title.tabIndex = -1;
   panel.dataset.shown = openJob;
   panel.replaceChildren(element("button", "close", "Close"), title, element("p", "dim", `${kindName(kind)} in ${namespace}`, element("time")),
-    element("p"), element("ul"), element("h3", "", "Workers"), element("ul", "at-work"),
+    element("p"), element("ul"), element("h3", "", "Workers"), element("ul", "at-work"), element("h3", "", "Uses"), element("ul", "uses"),
     element("h3", "", "Conditions"), element("ul"), element("h3", "", "Events"), element("ul"), element("h3", "", "Find out more"),
     command(["kubectl", "describe", one, name, "-n", namespace]), command(["kubectl", "get", "pods", "-n", namespace, "-l", `${one}.sedna.io/name=${name}`, "-o", "wide"]));
   panel.scrollTop = 0;

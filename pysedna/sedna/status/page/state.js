@@ -8,7 +8,7 @@ const isIn = (job, name) => name === (job.problems.length ? "attention" : job.st
 const collator = new Intl.Collator(undefined, { numeric: true });
 
 let state = null; // as the manager sent it
-let jobs = []; // sorted; each with its `problems`, the `nodes` of its workers, `words` to search in, and `names` for an exact match
+let jobs = []; // sorted; each with its `problems`, the `nodes` of its workers, and the `words` to search in
 let jobById = new Map();
 let answered = 0; // when the manager last answered
 let failing = ""; // why it does not answer now
@@ -22,16 +22,17 @@ function take(next) {
     next = { ...next, problems, notes: state.notes, jobs: state.jobs, nodes: state.nodes, events: state.events, rollouts: state.rollouts };
   }
   state = next;
-  const gone = new Set(next.nodes.filter((node) => !node.ready).map((node) => node.name));
+  const ready = new Set(next.nodes.filter((node) => node.ready).map((node) => node.name));
+  const isLost = (worker) => !!worker.node && next.nodes.length > 0 && !ready.has(worker.node) && !hasEnded(worker); // no nodes: they cannot be read
   jobs = next.jobs.map((job) => {
-    const workers = job.workers.map((worker) => (gone.has(worker.node) && !hasEnded(worker) ? { ...worker, state: "lost", reason: "unknown" } : worker));
+    const workers = job.workers.map((worker) => (isLost(worker) ? { ...worker, state: "lost", reason: "unknown" } : worker));
     const nodes = [...new Set(workers.map((worker) => worker.node))], id = `${job.kind}/${job.namespace}/${job.name}`;
     const pods = [...workers, ...job.downloads];
     const spellings = (kind) => (name) => [name, `${job.namespace}/${name}`, `${kind}/${name}`];
     const names = [id, ...spellings(job.kind)(job.name), ...pods.map((worker) => worker.pod).flatMap(spellings("pod"))];
     const inputs = [...job.models.flatMap(spellings("model")), ...job.datasets.flatMap(spellings("dataset"))];
-    const words = [...names, ...inputs, kindName(job.kind), job.reason, ...pods.flatMap((worker) => [worker.role, worker.node])];
-    return { ...job, id, workers, nodes, names, words, problems: [] };
+    const words = [...names, ...inputs, job.namespace, job.kind, kindName(job.kind), job.reason, ...pods.flatMap((worker) => [worker.role, worker.node])];
+    return { ...job, id, workers, nodes, words, problems: [] };
   });
   jobs.sort((a, b) => collator.compare(a.namespace, b.namespace) || collator.compare(a.name, b.name));
   jobById = new Map(jobs.map((job) => [job.id, job]));
@@ -55,7 +56,10 @@ function matches(...texts) {
 }
 const isChosen = (job) => (!search.kind || job.kind === search.kind) && (!search.namespace || job.namespace === search.namespace) &&
   (!search.node || job.nodes.includes(search.node));
-const isExact = (job) => searchWords().some((word) => job.names.some((name) => name.toLowerCase() === word));
+/* How many words of the search are the whole name of something in the job. The best matches have the most. */
+const exactness = (job) => searchWords().filter((word) => job.words.some((name) => name.toLowerCase() === word)).length;
+const isListed = (job) => !search.state || isIn(job, search.state);
+const isStandby = () => !!state.leader.name && state.leader.name !== state.manager.name;
 const found = () => jobs.filter((job) => isChosen(job) && matches(...job.words));
 
 /* A link that opens a job. It depends only on the id, so it never has to be updated. */
