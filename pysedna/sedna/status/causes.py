@@ -170,7 +170,8 @@ def lost_node(node: Node, job: Job | None = None) -> Finding:
 def _missing_node(worker: WorkerPod, job: Job) -> Finding:
     title = f"Node {worker.node} does not exist"
     advice = "Correct nodeName in the job's template, or add the node. A worker that is not pinned moves by itself."
-    return Finding(title, title, "", advice, ("kubectl", "get", "nodes"), worker.since, worker.node, (job.id,))
+    since = worker.since if worker.state == "starting" else ""  # nothing says when a Node was deleted
+    return Finding(title, title, "", advice, ("kubectl", "get", "nodes"), since, worker.node, (job.id,))
 
 
 def worker_finding(job: Job, worker: WorkerPod, title: str, advice: str) -> Finding:
