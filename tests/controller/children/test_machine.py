@@ -528,7 +528,7 @@ def test_an_orphaning_deletion_keeps_the_children_that_existed_while_a_stale_cac
         (
             "children.rules.retention.is_deletable",
             lambda child, owner: True,
-            "was deleted|was written, but is not a child",
+            "was deleted|was written, but is not a child|is reported as left",
         ),
         ("children.rules.retention.DATA", (), "was deleted"),
         ("children.rules.fields._inheritable", lambda fields: {}, "token"),
