@@ -3,10 +3,10 @@
 The rules of the module `archives` hold, with these differences:
 
 - A member replaces whatever the lower layers have at its path. A *whiteout* is a member that only deletes: `.wh.NAME`
-  deletes a file or a folder of the lower layers, and `.wh..wh..opq` deletes all that they have in its folder.
+  deletes a file or a folder of the lower layers, and `.wh..wh..opq` empties the folder that it is in.
 - A link may lead to a file of another layer, and an absolute link starts at the top of the image. The copies of a file
   share its bytes, because BusyBox alone has 400 names.
-- An image may have an operating system below the model. So a device, or a link that leads to no file, is only logged.
+- An image may have an operating system below the model. So a device, or a link to no file, is left out and logged.
 """
 
 import posixpath

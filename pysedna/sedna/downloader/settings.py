@@ -1,4 +1,4 @@
-"""The environment variables of a download. It takes the hub, the proxy and the certificates over from its worker."""
+"""The environment variables of a download. Those for the hub, the proxy and certificates come from the worker."""
 
 import re
 from collections.abc import MutableMapping

@@ -1,4 +1,4 @@
-"""The private certificate authority that all sources trust besides the public ones, and the failures of TLS."""
+"""Finds the private certificate authority that all sources trust, and explains why a TLS connection has failed."""
 
 import os
 import ssl
@@ -25,7 +25,7 @@ def private_authority() -> Path | None:
 
 
 def connection_error(detail: str) -> UnavailableError:
-    """Return the error for a request that got no answer. The HTTP clients wrap OpenSSL's errors, but quote them."""
+    """Return the error for a request that got no answer. `detail` is the message of the HTTP client."""
     if "CERTIFICATE_VERIFY_FAILED" in detail:
         advice = f"put a private certificate authority into the key {AUTHORITY_KEY} of the Secret in credentialName"
         return UnavailableError(Failure.TLS, f"the server's certificate is not trusted ({detail}); {advice}")

@@ -1,4 +1,4 @@
-"""`Connection`: the way from a simulated process to its clusters, on which watches can lag and expire."""
+"""`Connection`: connects a simulated process to its clusters, and lets its watches lag or expire."""
 
 import math
 from collections import Counter
@@ -28,10 +28,10 @@ class Connection:
         self.expiries: Counter[str] = Counter()
         """How often the watches of each kind have expired. An expired watch loses its undelivered events."""
         self.reader: object = None
-        """The informer that is being stepped, if each informer of a kind has to be able to lag on its own."""
+        """The informer that is being stepped. `Parts` set this, so that two informers of a kind can lag separately."""
         self._readers: dict[str, list[object]] = {}  # by the kind that they have watched
         self.is_reconciling = False
-        """Whether a reconcile runs. If it waits for a lagging cache, that cache catches up."""
+        """Whether a reconcile is running. A lagging cache catches up when a reconcile waits for that cache."""
         self.failure: InformersError | None = None
         """The error of the last request that has failed."""
         self.fatal: Crash | Violation | None = None
@@ -40,7 +40,7 @@ class Connection:
         Every later request raises the exception again, in case the controller's code caught it the first time.
         """
         self.backends = {"": _Backend(self, "", server, write)}
-        """By the key of a member's Secret, or by "" for the own cluster."""
+        """The backend of each member cluster, by the key of its Secret. The process's own cluster has an empty key."""
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.backends[""], name)

@@ -38,7 +38,7 @@ class Disturbances:
             ):
                 self._recreate(record)
         process, children = self._runner.process, world.children()
-        if isinstance(process, PartsProcess):  # nothing gives its children an owner, unless its author does
+        if isinstance(process, PartsProcess):  # a hand-written controller need not set owner references
             children += [each for each in world.watched_creations(process.is_cached) if each not in children]
         for record in children:
             if not survey.is_left(record, world, self._runner.process.controllers):

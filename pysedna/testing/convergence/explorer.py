@@ -417,7 +417,7 @@ def _update(title: str, obj: Json) -> Step:
 
 
 def _with_selector(job: Json, stored: Json) -> Json:
-    """Return a Job with the selector and the labels of its pods that the server has generated, and that must stay."""
+    """Return an edited Job with the stored selector and pod labels. The server generates both, and forbids changes."""
     labels = ("spec", "template", "metadata", "labels")
     edited = edits.put(job, {}, labels, states.value_at(stored, labels) | (states.value_at(job, labels) or {}))
     return job | {"spec": {"selector": stored["spec"]["selector"]} | edited["spec"]}

@@ -34,7 +34,7 @@ class PartsProcess(Process[Worker]):
         self._informers: list[SharedInformer] = []
         self._observed: set[SharedInformer] = set()
         self._build(WorkQueue)
-        if inspect.iscoroutinefunction(self.controllers[0].function):  # only its worker shows which queue it needs
+        if inspect.iscoroutinefunction(self.controllers[0].function):  # an async worker needs another queue
             self._build(AsyncWorkQueue)
         self._check_workers()
         self._deliver()
@@ -48,7 +48,9 @@ class PartsProcess(Process[Worker]):
         with ExitStack() as stack:
             stack.enter_context(_adopting(WorkQueue, self._clock, self._adopt_queue))
             stack.enter_context(_adopting(AsyncWorkQueue, self._clock, self._adopt_queue))
-            stack.enter_context(_adopting(SharedInformer, FakeClock(), self._adopt_informer))  # no resync gets due
+            stack.enter_context(
+                _adopting(SharedInformer, FakeClock(), self._adopt_informer)
+            )  # this clock never advances
             stack.enter_context(_replacing(EventBroadcaster, "start", lambda broadcaster: None))
             for runs_threads in threading.Thread, SharedInformer, SharedInformerFactory:
                 stack.enter_context(_replacing(runs_threads, "start", _reject_thread))
@@ -92,7 +94,10 @@ class PartsProcess(Process[Worker]):
 
     @cached_property
     def _run_async(self) -> Callable[[Any], object]:
-        """A function that runs a coroutine. Its event loop has a thread, because the test may have a loop too."""
+        """A function that runs a coroutine and returns its result.
+
+        The calling test may already run an event loop, so the coroutine runs on another thread.
+        """
         thread, runner = self._stack.enter_context(ThreadPoolExecutor(1, "worker")), asyncio.Runner()
         self._stack.callback(lambda: thread.submit(runner.close).result())
         return lambda coroutine: thread.submit(runner.run, coroutine).result()

@@ -49,7 +49,8 @@ def check_leftovers(trace: Trace, runner: Runner, worlds: Worlds, state: states.
         if "deletionTimestamp" in record.metadata:
             finalizers = record.metadata.get("finalizers")
             held = record.manifest.get("metadata", {}).get("finalizers")
-            is_due = trace.is_last_step or (record.manifest and trace.run.scenario.name == "life")  # it is recreated
+            # The scenario "life" creates the user's object again, so the deletion has to end before the next step.
+            is_due = trace.is_last_step or (record.manifest and trace.run.scenario.name == "life")
             if finalizers and finalizers != held and is_due:
                 left.append(f"+ {states.title(record.obj)} with the finalizers {', '.join(finalizers)}")
                 if reason := readiness(record.obj | {"metadata": {}}).message:  # without the deletionTimestamp

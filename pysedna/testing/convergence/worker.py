@@ -1,7 +1,7 @@
 """`Worker`: runs the user's worker function of one queue for one key at a time, and observes what becomes of the key.
 
 A `Manager` reports the result of each reconcile. A hand-written worker catches its exceptions, so its result has to be
-read from what it does with its queue, and from the exception that it has at hand meanwhile.
+read from what it does with its queue, and from the exception that it is handling during these calls.
 """
 
 import asyncio
@@ -71,13 +71,16 @@ class Worker:
         """How often a key was added to the queue."""
         self._connection, self._run, self._line = connection, run, line
         self._turn: _Turn | None = None
-        self._errors: dict[Hashable, Exception] = {}  # of the keys whose last turn has failed
+        self._errors: dict[Hashable, Exception] = {}  # the error of each key whose last turn has failed
         self._limited: dict[Hashable, None] = {}  # the keys that were passed to `add_rate_limited`
         self._given_up: list[Hashable] = []  # the keys that have run out of retries while a cache was lagging
         self._observe_queue()
 
     def _observe_queue(self) -> None:
-        """Replace methods of the queue. `take` has to know a key before the worker does, so `get` only hands it on."""
+        """Wrap the methods of the queue, so that we see the worker's calls.
+
+        The simulation takes each key with `take` before the worker runs. So the worker's ``get`` returns that key.
+        """
         getters: dict[str, Callable[..., object]] = {
             "get": self._hand_out,
             "get_batch": lambda limit, timeout=None: [self._hand_out(timeout)],
@@ -108,7 +111,7 @@ class Worker:
         return method(item, *more, **options)
 
     def tick(self) -> None:
-        """Give the keys another try whose retries were used up by a lagging cache, once no cache lags."""
+        """Once no cache lags, queue the keys again that the worker has given up on because of a lagging cache."""
         while self._given_up and not self._connection.lag:
             self._line(f"the key {self._given_up[0]} gets another try, because its retries have met a lagging cache")
             self.queue.add(self._given_up.pop(0))

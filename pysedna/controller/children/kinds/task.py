@@ -90,7 +90,7 @@ def to_await(client: ChildClient, desired: Mapping[ChildId, Outcome], *, is_comp
     """Yield the tasks that have to be ready before the cleanup goes on.
 
     :param desired: the children that `finalize` has passed
-    :param is_complete: whether these are all its children. It has then given up on any other task
+    :param is_complete: whether `finalize` has passed all its children. Tasks that it has left out are then not awaited
     """
     yield from filter(is_of_finalize, desired.values())
     if is_complete:
@@ -125,7 +125,7 @@ def of_cleanup(manifest: Json, cleanup: str) -> Json:
 
 
 def abandon_cleanup(owner: OwnerHandle) -> None:
-    """Remove the id of an unfinished cleanup from an owner that has opted in again."""
+    """Forget an unfinished cleanup, because its owner has opted in again. The next opt-out then gets a new id."""
     owner.annotate(tracking.CLEANUP + owner.engine.name, "")
 
 

@@ -86,5 +86,5 @@ def authored(obj: Json) -> Json:
 
 
 def without(values: Json, *names: str) -> Json:
-    """Return a copy of `values` that lacks the keys in `names`."""
+    """Return a copy of a dict without the given keys."""
     return {name: value for name, value in values.items() if name not in names}

@@ -11,7 +11,7 @@ from pysedna.controller.children.rules.retention import Stored
 
 
 class PruningPlan(NamedTuple):
-    """What happens to the children that are no longer desired. A child in no list is pruned later."""
+    """What happens to the children that are no longer desired. Any other such child is pruned later."""
 
     delete: Sequence[Stored] = ()
     left: Sequence[Stored] = ()

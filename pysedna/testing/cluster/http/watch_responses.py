@@ -79,7 +79,7 @@ class Hub:
 
 
 def _ends_definition(event: Event) -> bool:
-    """Return whether an event deletes a CRD, or replaces its spec."""
+    """Return whether an event reports that a CRD was deleted, or that its spec has changed."""
     old = event.previous
     return event.type == "DELETED" or (old is not None and old.object["spec"] != event.stored.object["spec"])
 

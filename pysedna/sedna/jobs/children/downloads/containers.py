@@ -46,7 +46,7 @@ class Download:
     secret: str | None = None
 
     def volumes(self, index: int) -> list[dict[str, Any]]:
-        """Return the volume with the certificate authority, if any. A bundle of them is too large for a variable."""
+        """Return the volume with the Secret's `ca.crt`, if any. A CA bundle may be too large for a variable."""
         source = {"secretName": self.secret, "optional": True, "items": [{"key": AUTHORITY_KEY, "path": AUTHORITY_KEY}]}
         return [{"name": f"sedna-authority-{index}", "secret": source}] if self.secret else []
 
