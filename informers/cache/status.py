@@ -27,9 +27,6 @@ class ReflectorStatus:
     of the current failure, such as "refused", "connection", "forbidden" or "not found" (the kind is not served). It is
     "" if there is no failure.
 
-    `early_ends` counts the watches that the server has ended before their time and without an error, as it does when
-    the CRD of their kind changes.
-
     `unreadable` counts the list items and events that could not be decoded. `last_unreadable` describes the most recent
     decoding failure. `unreadable_namespaces` has the namespaces of these objects, and "" for an object whose namespace
     is unknown or that has none.
@@ -47,7 +44,6 @@ class ReflectorStatus:
     lists: int
     watches: int
     snapshots: int
-    early_ends: int
     events: int
     failures: int
     sink_errors: int
