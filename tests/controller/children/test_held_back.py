@@ -60,3 +60,18 @@ def test_ready_and_the_error_name_a_child_that_is_held_back(programs, desire, su
     programs.settle(60)
     for message in (ready_message(programs), caplog.messages[-1]):
         assert message.endswith("[403 Forbidden]; meanwhile, these children are not pruned: Secret production/jane")
+
+
+def test_the_note_that_a_reconcile_adds_to_the_error_stays(programs, caplog):
+    def reconcile(obj, context):
+        try:
+            context.apply_children([child(SECRET)])
+        except ForbiddenError as error:
+            error.add_note("ask the owner of the namespace")
+            raise
+
+    App(programs.client)
+    reject_next_write(programs, SECRET)
+    programs.start(APP, reconcile, owns=[SECRET])
+    programs.settle(0)
+    assert "ask the owner of the namespace" in caplog.text
